@@ -250,6 +250,21 @@ __noinline enum dp_end dp_tunnel_out(struct __sk_buff *skb)
 	return sent;
 }
 
+/* A packet between two nodes behind NAT passes here too. A bypass would name this node as its sender. */
+/* Work: none. */
+__noinline int dp_tunnel_is_own(struct __sk_buff *skb)
+{
+	struct dp_host *host = dp_host_get();
+	__u32 addr[4] = {}, is_v4 = skb->protocol == bpf_htons(ETH_P_IP);
+
+	bpf_skb_load_bytes(skb,
+			   is_v4 ? offsetof(struct iphdr, saddr) : offsetof(struct ipv6hdr, saddr),
+			   addr, sizeof(addr));
+	if (is_v4)
+		dp_addr_map4(addr, addr[0]);
+	return host && dp_is_mesh_addr(host, addr);
+}
+
 /* The last step of a marked packet, so that its parts and clones take the relay too. */
 static __always_inline enum dp_end dp_tunnel_leave(struct __sk_buff *skb)
 {
@@ -261,7 +276,7 @@ static __always_inline enum dp_end dp_tunnel_leave(struct __sk_buff *skb)
 		return end;
 	node_idx = dp_tunnel_to(skb);
 	relay_idx = dp_bypass_relay(node_idx);
-	return relay_idx && dp_bypass_out(skb, node_idx, relay_idx, 0)
+	return relay_idx && dp_tunnel_is_own(skb) && dp_bypass_out(skb, node_idx, relay_idx, 0)
 		       ? DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT)
 		       : end;
 }

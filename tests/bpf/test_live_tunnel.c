@@ -249,17 +249,25 @@ static void test_translated_when_for_another_node_then_relayed_only_without_endp
 
 /* ---- A bypass. The fixture plays all three nodes: take_part() returns each packet as if its receiver had sent it. */
 
-static void test_bypass_then_one_hop_and_only_from_a_doubted_peer(void **state)
+enum { RELAY = BF_NODE_NO_ADDR, RELAY_HOST = 9 };
+
+static struct dp_transit_peer *allow_bypass(void **state)
 {
-	enum { RELAY = BF_NODE_NO_ADDR, RELAY_HOST = 9 };
 	struct dp_transit_peer *peer = admit_peers(state);
 	struct dp_ctl ctl;
-	size_t refused = 0;
 	uint32_t zero = 0;
 
 	assert_int_equal(bpf_map_lookup_elem(bf_map(live.b, "dp_ctl"), &zero, &ctl), 0);
 	ctl.flags |= DP_CTL_BYPASS;
 	assert_int_equal(bpf_map_update_elem(bf_map(live.b, "dp_ctl"), &zero, &ctl, 0), 0);
+	return peer;
+}
+
+static void test_bypass_then_one_hop_and_only_from_a_doubted_peer(void **state)
+{
+	struct dp_transit_peer *peer = allow_bypass(state);
+	size_t refused = 0;
+
 	set_path_mtu(PATH_MTU);
 	for (int n = 0; n < 2 * CASES; n++) {
 		uint32_t edge_idx = n & OUTER6 ? BF_NODE_V6 : BF_NODE_V4;
@@ -293,6 +301,32 @@ static void test_bypass_then_one_hop_and_only_from_a_doubted_peer(void **state)
 	}
 }
 
+/* A bypass would name this node as the sender. */
+static void test_bypass_when_the_packet_is_between_nodes_behind_nat_then_unchanged(void **state)
+{
+	struct dp_transit_peer *peer = allow_bypass(state);
+
+	for (int n = 0; n < CASES; n++) {
+		uint32_t edge_idx = n & OUTER6 ? BF_NODE_V6 : BF_NODE_V4;
+		struct pkt_seen seen;
+		struct pkt_spec p = open_flow(n, &seen);
+		struct part in, out;
+
+		bf_set_node(live.b, RELAY, n & OUTER6 ? "fd99::9" : "10.99.0.9",
+			    DP_NODE_NO_ENDPOINT, DP_NODE_UP);
+		bf_set_node(live.b, edge_idx, n & OUTER6 ? "fd99::3" : "10.99.0.2",
+			    DP_NODE_NO_ENDPOINT, DP_NODE_UP);
+		peer[RELAY].bypass = (uint16_t)edge_idx;
+		live_send_frame(live.ct, &p, LIVE_UP_MAC);
+		take_part(&in);
+		in.bytes[in.head_at - 1] = RELAY_HOST;
+		give_part(&in);
+		take_part(&out);
+		assert_memory_equal(out.bytes + in.head_at, in.bytes + in.head_at,
+				    in.len - in.head_at);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -309,6 +343,9 @@ int main(void)
 			live_setup),
 		cmocka_unit_test_setup(test_bypass_then_one_hop_and_only_from_a_doubted_peer,
 				       live_setup),
+		cmocka_unit_test_setup(
+			test_bypass_when_the_packet_is_between_nodes_behind_nat_then_unchanged,
+			live_setup),
 	};
 
 	return cmocka_run_group_tests(tests, live_group_setup, live_group_teardown);
