@@ -376,6 +376,24 @@ static void test_votes_when_two_deaf_regions_agree_then_direct_contact_wins(void
 	sim_seeds(4, run_two_deaf);
 }
 
+/* With so many members, each is examined only every four seconds. */
+static void test_report_when_tunnels_were_silent_briefly_then_none_is_listed(void **state)
+{
+	struct sim *s = sim_new(&(struct sim_config){.nodes = 100, .seed = 1, .can_rest = true});
+
+	(void)state;
+	sim_start_all(s, 0);
+	assert_true(sim_run_until(s, sim_is_converged, NULL, 30000) >= 0);
+	sim_run(s, 5000);
+	for (unsigned int step = 0; step < 10; step++) {
+		for (size_t k = 1; k < s->cfg.nodes; k++)
+			sim_set_path(s, 0, k, (struct gossip_path){.is_silent = step < 2});
+		sim_run(s, 600);
+		assert_int_equal(s->node[0].core->reach->said.peer_count, 0);
+	}
+	sim_free(s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -386,6 +404,7 @@ int main(void)
 			test_summaries_when_polls_of_single_nodes_are_lost_then_no_region_dies),
 		cmocka_unit_test(test_votes_when_a_deaf_region_casts_them_then_direct_contact_wins),
 		cmocka_unit_test(test_votes_when_two_deaf_regions_agree_then_direct_contact_wins),
+		cmocka_unit_test(test_report_when_tunnels_were_silent_briefly_then_none_is_listed),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

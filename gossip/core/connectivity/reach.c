@@ -362,7 +362,7 @@ static uint8_t cause_of(const struct gossip_core *c, const struct member *m, uin
 		*ret_since = p->bad_ms;
 		return c->now_ms < m->heard_ms + HEARD_FRESH_MS ? REACH_DEAF : REACH_UNHEARD;
 	}
-	if (p->data_bad_ms && c->now_ms >= p->data_bad_ms + SILENT_MS) {
+	if (p->data_bad_ms && m->path.is_silent && c->now_ms >= p->data_bad_ms + SILENT_MS) {
 		*ret_since = p->data_bad_ms;
 		if (m->heard_ms <= p->data_bad_ms)
 			return REACH_UNHEARD;
