@@ -33,6 +33,7 @@ for address in "$(lab_addr4 nyc-1)" "[$(lab_addr6 nyc-1)]"; do soon lab_ctl nyc-
 for node in "${LAB_NODES[@]}"; do soon passing "$node" 7; done
 
 answers() { is "$(udp_whoami c $FAR 7000)" nyc-1; }
+all_answer() { for _ in {1..30}; do answers || return 1; done; }
 hold() { # NAME VIP UDP-FLOWS TCP-FLOWS
 	mkfifo "$LAB_DIR/$1.in"
 	lab_app "$1" c sh -c "exec $OUT/lab/flows hold $2 7000 $3 $4 <>$LAB_DIR/$1.in >>$LAB_DIR/$1.out"
@@ -93,4 +94,10 @@ ok 'traffic returns to the repaired path' soon goes_through ''
 lab_cut_path nyc ams
 ok 'a one-way cut is bypassed too' soon goes_through 'fra-?'
 ok '... and all flows go on' all_go_on
+
+lab_reconnect
+ok 'traffic returns again' soon goes_through ''
+lab_cut_path ams nyc 40
+ok 'a lossy path is bypassed' soon goes_through 'fra-?'
+ok '... and then loses no request' all_answer
 tap_end
