@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Two nodes over the kernel's own WireGuard, on Debian's own kernel in an emulated machine (vm.sh): a service on both, a
 # failover, and all daemons killed under load. The edge has a virtio card.
-# Places: 3: the emulated machine has two busy processors
+# Alone: edgefwd ends if its emulated processor stalls for ten seconds
 # Limit: 1220 s: an emulated machine beside other tests
 # Long: an emulated kernel
 if [ -z "${VM_BOOT-}" ]; then
