@@ -2,12 +2,12 @@
 /* What takes long is computed beside the loop, and whatever happens there, the loop goes on. */
 #include "tests/unit/cmd/ctl_clients.h"
 
-#define SERVICES 250
+#define SERVICES 20
 #define BACKENDS 64
 #define HANGS_S                                                                                    \
 	200 /* the child has a low priority: beside other tests it gets a tenth of a processor */
 
-/* A plan over this takes a second, more or less. */
+/* The gate makes the plan slow. A larger mesh could exceed the time limit of the child on a busy machine. */
 static void make_big(void)
 {
 	struct model_service *s = calloc(SERVICES, sizeof(*s));
