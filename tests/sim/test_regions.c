@@ -275,6 +275,50 @@ static void test_region_when_it_is_cut_off_then_dead_and_back(void **state)
 	sim_free(s);
 }
 
+struct revivals {
+	struct gossip_region dead;
+	size_t restarted;
+	unsigned int count;
+};
+
+static void count_revival(struct sim *s, struct sim_node *n, const struct gossip_event *ev,
+			  void *arg)
+{
+	struct revivals *r = arg;
+
+	r->count += ev->kind == GOSSIP_EV_REGION && n != &s->node[r->restarted] &&
+		    !strcmp(ev->region->name, r->dead.name) && !ev->region->is_dead;
+}
+
+static void test_region_when_delegates_elsewhere_pause_or_change_then_it_stays_dead(void **state)
+{
+	struct sim *s = start(5, 0);
+	struct fate f = {.region = 3, .is_dead = true};
+	struct revivals seen = {.restarted = lowest(s, 1, 0)};
+
+	(void)state;
+	become_one(s, 30000, "start");
+	for (size_t i = 0; i < NODES; i++)
+		if (s->node[i].region == 3)
+			sim_off(s, i);
+	assert_true(sim_run_until(s, is_region_seen, &f, 20000) >= 0);
+	assert_true(sim_region_at(s, 0, 3, &seen.dead));
+	s->event_cb = count_revival;
+	s->arg = &seen;
+	for (size_t rank = 0; rank < REGION_SPEAKERS; rank++)
+		sim_freeze(s, lowest(s, 0, rank), 2000);
+	sim_run(s, 20000);
+	assert_int_equal(seen.count, 0);
+	sim_off(s, seen.restarted);
+	sim_run(s, 20000);
+	assert_int_equal(seen.count, 0);
+	sim_start(s, seen.restarted);
+	sim_run(s, 20000);
+	assert_int_equal(seen.count, 0);
+	assert_true(is_region_seen(s, &f));
+	sim_free(s);
+}
+
 static void test_region_when_all_three_lowest_fall_silent_then_the_others_are_found(void **state)
 {
 	struct sim *s = start(6, 2);
@@ -535,6 +579,8 @@ int main(void)
 		cmocka_unit_test(test_summary_when_of_many_parts_then_it_comes_whole),
 		cmocka_unit_test(test_node_when_it_dies_then_other_regions_know_that_it_is_down),
 		cmocka_unit_test(test_region_when_it_is_cut_off_then_dead_and_back),
+		cmocka_unit_test(
+			test_region_when_delegates_elsewhere_pause_or_change_then_it_stays_dead),
 		cmocka_unit_test(
 			test_region_when_all_three_lowest_fall_silent_then_the_others_are_found),
 		cmocka_unit_test(

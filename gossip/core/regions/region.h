@@ -181,6 +181,8 @@ bool region_is_called_down(const struct gossip_core *c, const struct region *r,
 size_t region_rtts(const struct gossip_core *c, const char *name, uint32_t ret_us[REGION_SLOTS]);
 /* The protocol version that our members and the speakers of other regions can all read. */
 uint8_t region_version(const struct gossip_core *c);
+/* Both are false while a delegate that is new or was paused waits for the region's first answer. */
+bool region_was_heard_lately(const struct gossip_core *c, const struct region *r);
 bool region_is_silent(const struct gossip_core *c, const struct region *r);
 /* The n-th (of those heard, around) that may be sent something; NULL: none. */
 struct region_slot *region_pick(const struct gossip_core *c, const struct region *r, size_t n);

@@ -84,21 +84,33 @@ bool region_is_called_down(const struct gossip_core *c, const struct region *r,
 	return true;
 }
 
-bool region_is_silent(const struct gossip_core *c, const struct region *r)
+static uint64_t silence_limit_ms(const struct gossip_core *c, const struct region *r)
 {
 	uint64_t min = c->cfg.suspicion_min_ms ? c->cfg.suspicion_min_ms : SUSPICION_MS;
-	uint64_t from = c->regions->begun_ms, rtt_ms = 0;
+	uint64_t rtt_ms = 0;
 
 	for (size_t i = 0; i < REGION_SLOTS; i++)
 		if (r->slot[i].m && r->slot[i].m->rtt_us / 1000 > rtt_ms)
 			rtt_ms = r->slot[i].m->rtt_us / 1000;
+	return min * 3 / 2 + SILENT_MS + 2 * rtt_ms;
+}
+
+bool region_was_heard_lately(const struct gossip_core *c, const struct region *r)
+{
+	return r->heard_ms && c->now_ms <= r->heard_ms + silence_limit_ms(c, r);
+}
+
+bool region_is_silent(const struct gossip_core *c, const struct region *r)
+{
+	uint64_t from = c->regions->begun_ms;
+
 	if (r->since_ms > from && !r->is_told)
 		from = r->since_ms;
 	if (r->heard_ms > from)
 		from = r->heard_ms;
 	else
 		from += COLD_MS;
-	return c->now_ms > from + min * 3 / 2 + SILENT_MS + 2 * rtt_ms;
+	return c->now_ms > from + silence_limit_ms(c, r);
 }
 
 size_t region_rtts(const struct gossip_core *c, const char *name, uint32_t ret_us[REGION_SLOTS])
@@ -397,7 +409,8 @@ static void settle_one(struct gossip_core *c, struct region *r, const struct reg
 		memcpy(r->wanted, v->speaker, sizeof(r->wanted));
 		counts = slot_of_number(r, v->speaker);
 	}
-	is_dead = is_dead && !is_alive;
+	/* If no delegate has an opinion, the last verdict stands. */
+	is_dead = !is_alive && (is_dead || r->is_dead);
 	if (is_dead != r->is_dead) {
 		r->is_dead = is_dead;
 		r->since_ms = c->now_ms;

@@ -77,10 +77,14 @@ static void make_view(const struct gossip_core *c, struct region_view *v)
 	for (size_t i = 1; i < c->regions->count; i++) {
 		const struct region *r = c->regions->r[i];
 		const struct region_slot *low = speaker_of(c, r);
-		struct region_view_of *x = &v->of[v->count++];
+		bool is_alive = region_was_heard_lately(c, r) || region_is_detoured(c, r);
+		struct region_view_of *x = &v->of[v->count];
 
+		if (!is_alive && !region_is_silent(c, r))
+			continue; /* this delegate has no opinion yet */
+		v->count++;
 		x->region = r->hash;
-		x->is_dead = region_is_silent(c, r) && !region_is_detoured(c, r);
+		x->is_dead = !is_alive;
 		if (region_is_detoured(c, r))
 			memcpy(x->speaker, r->bridge_counts.b, sizeof(x->speaker));
 		else if (low)
