@@ -227,6 +227,7 @@ static void on_health_timer(uv_timer_t *t)
 		agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
 	agent_health_tick(a);
 	agent_linger_tick(a);
+	agent_vacancy_tick(a);
 }
 
 /* ---- open and close */

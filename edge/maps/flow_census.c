@@ -74,19 +74,32 @@ static void count_tcp(struct walk *w, const struct dp_flow_rev_key *k, const str
 	w->absent[r->slot] += state == SOCKET_ABSENT && silent_s >= PROBE_AFTER_S;
 }
 
+/* As dp_idle_max_s() in the programs. */
+static bool is_udp_kept(const struct census_backend *b, int32_t silent_s, bool is_assured)
+{
+	uint32_t idle_s = is_assured ? b->udp_idle_s ?: DP_IDLE_UDP_S : DP_IDLE_UDP_NEW_S;
+
+	return silent_s <= (int32_t)idle_s;
+}
+
 static void count_entry(struct walk *w, const struct dp_flow_rev_key *k,
 			const struct dp_flow_rev *r, bool is_assured)
 {
 	bool is_tcp = k->l4_proto == IPPROTO_TCP;
 	int32_t silent_s = (int32_t)(w->now_s - r->seen_s); /* negative if heard during the walk */
 	struct census_backend *b;
+	bool is_open;
 
 	if (r->slot >= DP_LOCAL_MAX || (r->state & DP_FLOW_DIRECT))
 		return;
 	b = &w->census->backend[r->slot];
-	if (!b->token || DP_TOKEN_USE(b->token) != r->use_count ||
-	    !dp_flow_is_open(is_tcp, r->state, is_assured, silent_s,
-			     is_tcp ? b->tcp_idle_s : b->udp_idle_s))
+	if (!b->token || DP_TOKEN_USE(b->token) != r->use_count)
+		return;
+	is_open = dp_flow_is_open(is_tcp, r->state, is_assured, silent_s,
+				  is_tcp ? b->tcp_idle_s : b->udp_idle_s);
+	if (is_open || (!is_tcp && is_udp_kept(b, silent_s, is_assured)))
+		b->entered |= w->census->edge_bits[r->edge_idx % DP_NODE_MAX] ?: UINT32_MAX;
+	if (!is_open)
 		return;
 	if (is_tcp)
 		count_tcp(w, k, r, silent_s, is_assured);

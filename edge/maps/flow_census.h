@@ -23,11 +23,14 @@ struct census_backend {
 	bool has_sockets;
 	/* The result. */
 	uint32_t tcp, udp;
+	uint32_t
+		entered; /* the edge_bits of all flows that a search could find, or all ones for an edge without bits */
 };
 
 struct flow_census {
 	int rev_fd, young_fd; /* the caller's */
 	struct dp_host host;
+	uint32_t edge_bits[DP_NODE_MAX];	     /* set by the caller, by node index */
 	struct census_backend backend[DP_LOCAL_MAX]; /* by token slot */
 };
 

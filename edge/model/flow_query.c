@@ -15,11 +15,23 @@ static void pack_query(struct model_packer *p, const struct flow_message *m)
 		msgpack_pack_uint32(&p->pk, m->token[i]);
 }
 
+/* A bit for each backend that is at least so vacant. */
+static uint64_t vacancy_bits(const struct flow_message *m, enum flow_vacancy least)
+{
+	uint64_t bits = 0;
+
+	for (size_t i = 0; i < m->count_count; i++)
+		bits |= (uint64_t)(m->count[i].vacancy >= least) << i;
+	return bits;
+}
+
 static void pack_reply(struct model_packer *p, const struct flow_message *m)
 {
 	model_pack_key_uint(p, "r", m->id);
 	model_pack_key_uint(p, "p", m->is_pending);
 	model_pack_key_uint(p, "k", m->has_drain);
+	model_pack_key_uint(p, "v", vacancy_bits(m, FLOW_VACANT));
+	model_pack_key_uint(p, "w", vacancy_bits(m, FLOW_VACANT_FOR_ASKER));
 	model_pack_key_array(p, "c", m->count_count);
 	for (size_t i = 0; i < m->count_count; i++) {
 		if (!m->count[i].is_known) {
@@ -36,7 +48,7 @@ int flow_message_encode(const struct flow_message *m, uint8_t *buf, size_t cap)
 {
 	struct model_packer p;
 
-	model_pack_begin(&p, buf, cap, 4);
+	model_pack_begin(&p, buf, cap, m->is_reply ? 6 : 4);
 	if (m->is_reply)
 		pack_reply(&p, m);
 	else
@@ -80,6 +92,7 @@ static int read_counts(struct mp_reader *r, void *to)
 int flow_message_decode(const uint8_t *buf, size_t len, struct flow_message *ret_message)
 {
 	struct flow_message m = {0};
+	uint64_t vacant = 0, vacant_for_asker = 0;
 	bool is_query = false;
 	const struct model_field fields[] = {
 		MODEL_UINT("q", m.id, UINT64_MAX, .seen = &is_query),
@@ -89,12 +102,22 @@ int flow_message_decode(const uint8_t *buf, size_t len, struct flow_message *ret
 		MODEL_OTHER("t", m, read_tokens),
 		MODEL_UINT("p", m.is_pending, 1),
 		MODEL_UINT("k", m.has_drain, 1),
+		MODEL_UINT("v", vacant, UINT64_MAX),
+		MODEL_UINT("w", vacant_for_asker, UINT64_MAX),
 		MODEL_OTHER("c", m, read_counts),
 		{0},
 	};
 
 	if (model_decode(buf, len, fields) || is_query == m.is_reply)
 		return -EBADMSG;
+	for (size_t i = 0; i < m.count_count; i++) {
+		struct flow_count *c = &m.count[i];
+
+		if (c->is_known && (vacant_for_asker >> i & 1))
+			c->vacancy = (vacant >> i & 1) && !c->tcp && !c->udp
+					     ? FLOW_VACANT
+					     : FLOW_VACANT_FOR_ASKER;
+	}
 	*ret_message = m;
 	return 0;
 }

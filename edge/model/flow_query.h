@@ -9,13 +9,21 @@
 
 #include "edge/model/model.h"
 
-/* The largest reply takes 11 bytes for each token, and must fit RECORD_VALUE_MAX. */
+/* The largest reply takes 11 bytes for each token, and must fit RECORD_VALUE_MAX. A vacant backend's zeros pay for its bit. */
 #define FLOW_QUERY_TOKENS_MAX 60
 #define FLOW_QUERY_DRAIN_MAX (MODEL_KEY_MAX + MODEL_NAME_MAX + 16)
+
+/* Has a backend any flow that a search could find? A silent UDP flow is kept for longer than it is open. */
+enum flow_vacancy {
+	FLOW_OCCUPIED,	       /* or its node did not say */
+	FLOW_VACANT_FOR_ASKER, /* none of its flows last entered in the region of the asking node */
+	FLOW_VACANT,
+};
 
 struct flow_count {
 	uint32_t tcp, udp;
 	bool is_known;
+	enum flow_vacancy vacancy;
 };
 
 struct flow_message {

@@ -29,6 +29,7 @@ struct plan_past {
 	uint32_t prev_s;    /* has its previous owner */
 	uint32_t changed_s; /* last got another owner or previous owner */
 };
+#define PLAN_WHILE_CUT UINT32_MAX /* as prev_s: its time begins when the tunnel is open */
 enum { PLAN_OWNER, PLAN_PREV, PLAN_FIELDS = 7 };
 union plan_row {
 	struct {
@@ -146,6 +147,14 @@ struct plan_backend_ent { /* by key */
 	uint32_t idx;
 	uint64_t word;
 };
+/* Which earlier owners in other regions still have flows? Each change of a table's rows starts this anew. */
+struct plan_vacancy {
+	uint64_t changed_ms;
+	uint64_t ask_ms;   /* 0 = the rows name no such owner */
+	uint32_t sought;   /* the nodes that any row names, by dp_former_bits() */
+	uint32_t occupied; /* the nodes that may have flows, if is_answered */
+	bool is_asked, is_answered;
+};
 struct plan_svc_ent { /* by (name, family, part) */
 	char name[MODEL_NAME_MAX];
 	struct ip_port_range part;
@@ -153,6 +162,7 @@ struct plan_svc_ent { /* by (name, family, part) */
 	struct dp_svc value;
 	struct plan_block *rows; /* NULL = no table */
 	uint64_t forget_ms; /* a previous owner of its rows is to be forgotten; UINT64_MAX = none */
+	struct plan_vacancy vacancy;
 	bool is_local; /* local=prefer, last resort or fallback: no other edge has this table */
 };
 /* Protocols of a VIP's directories, ascending. */
@@ -282,6 +292,10 @@ struct plan_work {
 	size_t *first_entry; /* by view.service * 2 + (family == 6): 1 + its first in routes.entry, 0 = none */
 	struct route_claims claims;
 };
+static inline struct plan_loser plan_loser_at(const struct plan_work *w, uint32_t backend_idx)
+{
+	return w->loser[backend_idx < w->old->sizes.backends ? backend_idx : 0];
+}
 void plan_seen_take(struct plan_work *w, struct plan_seen *ret_seen); /* edge/plan/update.c */
 void plan_seen_done(struct plan_seen *seen);
 uint32_t plan_node_state(const struct route_node *n); /* enum dp_node_state */
@@ -310,9 +324,16 @@ int plan_diff_svcs(struct plan_work *w);       /* edge/plan/services.c */
 __attribute__((format(printf, 2, 3))) void plan_short(struct plan_work *w, const char *fmt, ...);
 int plan_emit(struct plan_work *w, enum plan_stage stage, const struct plan_op *op);
 int plan_rows_rest(struct plan_work *w, uint32_t offset, uint32_t count);
-/* edge/plan/rows.c: e's owners on `count` rows, over the rows of `old` (NULL = none). Equal to them: *ret_rows is a
+/* edge/plan/rows.c: e's owners on `count` rows, over the rows of `svc` (NULL = none). Equal to them: *ret_rows is a
  * reference to the old block. 0 | -ENOMEM */
-int plan_make_rows(const struct plan_work *w, const struct route_entry *e, struct plan_block *old,
-		   uint32_t count, struct plan_block **ret_rows, uint64_t *ret_forget_ms);
+int plan_make_rows(const struct plan_work *w, const struct route_entry *e,
+		   const struct plan_svc_ent *svc, uint32_t count, struct plan_block **ret_rows,
+		   uint64_t *ret_forget_ms);
+/* edge/plan/vacancy.c: sets next->vacancy, once `next` has its rows. */
+void plan_vacancy_follow(const struct plan_work *w, const struct route_entry *e,
+			 const struct plan_svc_ent *old, struct plan_svc_ent *next);
+/* Removes from a row the earlier owners in other regions whose nodes are not in `occupied`. */
+void plan_vacancy_forget(const struct plan_work *w, const struct route_entry *e, uint32_t occupied,
+			 union plan_row *r);
 
 #endif

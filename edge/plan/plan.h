@@ -24,6 +24,8 @@
  * Formers   the nodes of the row's other former owners, which a UDP flow or a client of hash=source may be on. They are kept until
  *           the row has not changed for PLAN_PREV_MS, or for the service's idle time if that is longer. An owner that fails or is
  *           removed may have relayed older flows: then the row names all its earlier owners in this region again.
+ * Vacancy   a search for a new flow must not depend on another region for longer than necessary. The caller asks the previous and
+ *           former owners in other regions for their flows, and the rows forget those that have none.
  * Cost      O(nodes + backends + services + rows) per diff; plan_update() for what changed alone
  * Memory    heap; sorted arrays. Threads: the caller's
  */
@@ -133,6 +135,18 @@ int plan_update(struct plan_state *s, const struct route_view *view,
 /* When something will have rested, or been remembered, long enough: call plan_diff() then, even if nothing else has changed.
  * UINT64_MAX = nothing is. */
 uint64_t plan_due_ms(const struct plan_state *s);
+
+/* Is it time to ask the earlier owners of any table for their flows? O(services) */
+bool plan_vacancy_is_due(const struct plan_state *s, uint64_t now_ms);
+/* Marks the entry's table as asked if it is due, and returns the nodes that its rows name. Otherwise returns 0. */
+uint32_t plan_vacancy_ask(struct plan_state *s, const struct route_view *view,
+			  const struct route_entry *e, uint64_t now_ms, uint32_t *ret_svc_idx);
+/* Must this backend be asked? `sought` is the result of plan_vacancy_ask(). */
+bool plan_is_sought_far(const struct route_view *view, const struct route_choice *c,
+			uint32_t sought);
+/* Gives the nodes that may have flows, by service index and dp_former_bits(). At the next diff, each table that was asked forgets
+ * the others, unless its rows have changed since the question. */
+void plan_vacancy_answer(struct plan_state *s, const uint32_t occupied[DP_SVC_MAX]);
 
 /* What the maps hold after a restart (mapw_image()). Borrowed during the call. */
 struct plan_image {

@@ -12,18 +12,12 @@
 #define PREV_S (PLAN_PREV_MS / 1000)
 #define SETTLE_S (PLAN_SETTLE_MS / 1000)
 #define SUBST_TRIES 16u
-#define WHILE_CUT UINT32_MAX /* as plan_past.prev_s: its time begins when the tunnel is open */
-
-static struct plan_loser loser_at(const struct plan_work *w, uint32_t backend_idx)
-{
-	return w->loser[backend_idx < w->old->sizes.backends ? backend_idx : 0];
-}
 
 static bool is_remembered(const struct plan_work *w, const union plan_row *was, uint32_t owner,
 			  uint32_t now_s)
 {
-	return was->row.prev && was->row.prev != owner && loser_at(w, was->row.prev).bits &&
-	       (was->past.prev_s == WHILE_CUT || now_s - was->past.prev_s < PREV_S);
+	return was->row.prev && was->row.prev != owner && plan_loser_at(w, was->row.prev).bits &&
+	       (was->past.prev_s == PLAN_WHILE_CUT || now_s - was->past.prev_s < PREV_S);
 }
 
 /* `was` is of no table (owner 0) when the service has had none. */
@@ -38,7 +32,7 @@ static union plan_row next_row(const struct plan_work *w, const union plan_row *
 		next.past.since_s = was->past.since_s;
 	} else {
 		is_settled = !was->past.since_s || now_s - was->past.since_s >= SETTLE_S;
-		may_be = loser_at(w, was->row.owner).bits != 0;
+		may_be = plan_loser_at(w, was->row.owner).bits != 0;
 		if (owner == was->row.prev)
 			next.past.since_s = 0; /* it is back: its flows never left */
 		if (may_be && (is_settled || !is_kept)) {
@@ -49,7 +43,7 @@ static union plan_row next_row(const struct plan_work *w, const union plan_row *
 	}
 	if (is_kept) {
 		next.row.prev = was->row.prev;
-		next.past.prev_s = was->past.prev_s == WHILE_CUT ? now_s : was->past.prev_s;
+		next.past.prev_s = was->past.prev_s == PLAN_WHILE_CUT ? now_s : was->past.prev_s;
 	}
 	return next;
 }
@@ -87,7 +81,7 @@ static uint32_t owner_at(const struct plan_work *w, const struct route_entry *e,
 
 		if ((c->why == ROUTE_DRAINING || c->why == ROUTE_OVERRIDDEN ||
 		     route_why_is_usable(c->why)) &&
-		    loser_at(w, w->backend_idx[c->backend_idx]).bits)
+		    plan_loser_at(w, w->backend_idx[c->backend_idx]).bits)
 			idx = w->backend_idx[c->backend_idx];
 	}
 	return idx;
@@ -131,7 +125,7 @@ static void remember_substitute(const struct plan_work *w, const struct route_en
 		idx = owner_at(w, e, at, count);
 		if (idx != next->row.owner) {
 			next->row.prev = idx;
-			next->past.prev_s = WHILE_CUT;
+			next->past.prev_s = PLAN_WHILE_CUT;
 		}
 		return;
 	}
@@ -159,7 +153,7 @@ static uint32_t formers_s(const struct model_service *s)
  * row forgets either of them when it fails, and this backend's flows must still be found. */
 static void add_former(const struct plan_work *w, uint32_t backend_idx, union plan_row *next)
 {
-	struct plan_loser loser = loser_at(w, backend_idx);
+	struct plan_loser loser = plan_loser_at(w, backend_idx);
 
 	if (backend_idx == next->row.owner)
 		return;
@@ -175,7 +169,7 @@ static void inherit(const struct plan_work *w, const union plan_row *was, uint32
 {
 	uint32_t now_s = plan_second(w->now_ms), changed_s = was->past.changed_s;
 
-	if (was->past.prev_s == WHILE_CUT)
+	if (was->past.prev_s == PLAN_WHILE_CUT)
 		changed_s = now_s;
 	next->row.ever |= was->row.ever;
 	if (changed_s && now_s - changed_s < keep_s) {
@@ -184,7 +178,7 @@ static void inherit(const struct plan_work *w, const union plan_row *was, uint32
 	}
 	if (was->row.owner && was->row.owner != next->row.owner) {
 		add_former(w, was->row.owner, next);
-		if (!loser_at(w, was->row.owner).bits)
+		if (!plan_loser_at(w, was->row.owner).bits)
 			next->row.formers |= was->row.ever;
 		changed_s = now_s;
 	}
@@ -216,7 +210,7 @@ static uint32_t drained_formers(const struct plan_work *w, const struct route_en
 		return 0;
 	for (size_t i = 0; i < e->choice_count; i++)
 		if (e->choice[i].why == ROUTE_DRAINING || e->choice[i].why == ROUTE_OVERRIDDEN)
-			formers |= loser_at(w, w->backend_idx[e->choice[i].backend_idx]).bits;
+			formers |= plan_loser_at(w, w->backend_idx[e->choice[i].backend_idx]).bits;
 	return formers;
 }
 
@@ -229,7 +223,7 @@ static uint32_t missed_formers(const struct plan_work *w, const struct route_ent
 	if (!w->view->back_ms || w->now_ms > w->view->back_ms + ROUTE_NOTICE_MS)
 		return 0;
 	for (const struct route_choice *c = e->choice; c < e->choice + e->choice_count; c++) {
-		struct plan_loser loser = loser_at(w, w->backend_idx[c->backend_idx]);
+		struct plan_loser loser = plan_loser_at(w, w->backend_idx[c->backend_idx]);
 
 		if (c->weight || (loser.is_near && c->why != ROUTE_OTHER_FAMILY))
 			formers |= loser.bits;
@@ -246,7 +240,7 @@ static uint32_t handover_targets(const struct plan_work *w, const struct route_e
 	for (const struct route_choice *c = e->choice; c < e->choice + e->choice_count; c++) {
 		has_limit |= w->view->backend[c->backend_idx].backend.intake.max_conns != 0;
 		if (c->why == ROUTE_USED || c->why == ROUTE_FARTHER_TIER)
-			targets |= loser_at(w, w->backend_idx[c->backend_idx]).bits;
+			targets |= plan_loser_at(w, w->backend_idx[c->backend_idx]).bits;
 	}
 	return has_limit ? targets : 0;
 }
@@ -256,7 +250,7 @@ static uint64_t forget_ms_of(const union plan_row *r, uint32_t keep_s)
 {
 	uint64_t due_s = UINT64_MAX;
 
-	if (r->row.prev && r->past.prev_s == WHILE_CUT)
+	if (r->row.prev && r->past.prev_s == PLAN_WHILE_CUT)
 		return UINT64_MAX;
 	if (r->row.prev)
 		due_s = (uint64_t)r->past.prev_s + PREV_S;
@@ -268,7 +262,7 @@ static uint64_t forget_ms_of(const union plan_row *r, uint32_t keep_s)
 static bool is_same_row(const union plan_row *was, const union plan_row *next)
 {
 	return !memcmp(&was->row, &next->row, sizeof(was->row)) &&
-	       (next->past.prev_s == WHILE_CUT) == (was->past.prev_s == WHILE_CUT);
+	       (next->past.prev_s == PLAN_WHILE_CUT) == (was->past.prev_s == PLAN_WHILE_CUT);
 }
 
 /* The row that an edge would have had before the last changes. */
@@ -284,13 +278,16 @@ static union plan_row row_before(const struct plan_work *w, const struct route_e
 	return was;
 }
 
-int plan_make_rows(const struct plan_work *w, const struct route_entry *e, struct plan_block *old,
-		   uint32_t count, struct plan_block **ret_rows, uint64_t *ret_forget_ms)
+int plan_make_rows(const struct plan_work *w, const struct route_entry *e,
+		   const struct plan_svc_ent *svc, uint32_t count, struct plan_block **ret_rows,
+		   uint64_t *ret_forget_ms)
 {
+	struct plan_block *old = svc ? svc->rows : NULL;
 	bool is_same = old && old->count == count, is_replay = w->before != NULL;
 	uint32_t keep_s = formers_s(&w->view->service[e->service_idx]);
 	uint32_t drained = old ? 0 : drained_formers(w, e), missed = missed_formers(w, e);
 	uint32_t targets = handover_targets(w, e);
+	bool has_vacancy = is_same && !is_replay && svc->vacancy.is_answered;
 	bool is_any_cut = has_substitutes(w, e);
 	union plan_row *row = malloc(count * sizeof(*row));
 	uint64_t forget_ms = UINT64_MAX;
@@ -300,9 +297,12 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e, struc
 	for (uint32_t i = 0; i < count; i++) {
 		union plan_row has = row_at(old, i, count);
 		union plan_row was = is_replay ? row_before(w, e, i, count) : has;
-		union plan_row next = next_row(w, &was, owner_at(w, e, i, count));
+		union plan_row next;
 		uint64_t due_ms;
 
+		if (has_vacancy)
+			plan_vacancy_forget(w, e, svc->vacancy.occupied, &was);
+		next = next_row(w, &was, owner_at(w, e, i, count));
 		if (is_any_cut)
 			remember_substitute(w, e, i, count, &next);
 		if (is_replay) {
@@ -314,7 +314,7 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e, struc
 		} else if (old) {
 			inherit_all(w, old, i, count, keep_s, &next);
 		}
-		if (drained || (missed & ~loser_at(w, next.row.owner).bits)) {
+		if (drained || (missed & ~plan_loser_at(w, next.row.owner).bits)) {
 			next.row.formers |= drained | missed;
 			next.past.changed_s = plan_second(w->now_ms);
 		}

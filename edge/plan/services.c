@@ -123,7 +123,7 @@ static int make_rows(const struct plan_work *w, const struct route_entry *e,
 {
 	plan_block_unref(next->rows);
 	next->rows = NULL;
-	return plan_make_rows(w, e, old ? old->rows : NULL, count, &next->rows, &next->forget_ms);
+	return plan_make_rows(w, e, old, count, &next->rows, &next->forget_ms);
 }
 
 /* Counts an entry without a table in, or with a sign of -1 out. */
@@ -294,6 +294,7 @@ int plan_diff_svc(struct plan_work *w, const struct plan_svc_ent *old, const str
 	rc = diff_table(w, e, old, next);
 	if (rc)
 		return rc;
+	plan_vacancy_follow(w, e, old, next);
 	w->is_svc_up[e - w->routes->entry] = next->rows != NULL;
 	if (old && !w->old->is_adopted &&
 	    memcmp(&old->value, &next->value, sizeof(next->value)) == 0)

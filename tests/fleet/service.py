@@ -307,10 +307,17 @@ class Service(contextlib.ExitStack):
             allowed = self.words["all_clients"], "--service", self.name, "--force"
             self.ctl("filter", "add", "allow", *allowed)
         self.lab.observer.await_all("the service", lambda s: self.name in s.services)
-        for i, node in enumerate(self._nodes()):
-            self.add(node, "other" if i else "first")
+        nodes = self._nodes()
+        roles = ["first"] + ["other"] * (len(nodes) - 1)
+        pairs = list(zip(nodes, roles))
+        if self.has("fault=regions near!=0 far!=none"):
+            # A failback precedes the cut, so the rows have had distant owners.
+            self.add(*pairs.pop())
+            self.settle()
+        for node, role in pairs:
+            self.add(node, role)
         if self.has("standby=yes"):
-            region = self.present()[0].node.region
+            region = nodes[0].region
             self.add(self.random.choice(self.mesh.workers(region)), "standby")
 
     def _nodes(self):

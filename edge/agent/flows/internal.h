@@ -37,14 +37,15 @@ struct flows_state {
 	struct agent_census census;
 	struct agent_surveys surveys;
 	uint64_t linger_due_ms; /* linger.c: the next count; UINT64_MAX = one is under way */
+	bool is_asking_vacancy;
 };
 
 /* ---- reply.c: this node's side of a query */
 #define HEARD_PREFIX "heard/" /* with a node id, in place of a drain: is that node up? */
 void agent_census_close(struct agent *a);
 /* Replies at once. If the last walk through the flow table is too old, it starts one and the reply is "pending". */
-void agent_flows_reply(struct agent *a, const struct flow_message *query,
-		       struct flow_message *ret_reply);
+void agent_flows_reply(struct agent *a, const struct node_id *asker,
+		       const struct flow_message *query, struct flow_message *ret_reply);
 /* Does this node's view have the drain with this override key? */
 bool agent_drain_is_in_view(struct agent *a, const char *drain);
 
@@ -63,6 +64,9 @@ void agent_drops_problems(const struct agent *a, struct problem_list *l);
 
 /* ---- linger.c: counts the flows of services without a usable backend, for their VIPs */
 void agent_linger_tick(struct agent *a);
+
+/* ---- vacancy.c: asks the rows' earlier owners in other regions for their flows */
+void agent_vacancy_tick(struct agent *a);
 
 /* ---- survey.c: queries to many nodes, repeated until each has replied or its time is up */
 struct survey_query {

@@ -5,9 +5,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "bpf/abi/dp_hash.h"
 #include "edge/agent/flows/internal.h"
 #include "edge/base/log.h"
 #include "edge/maps/flow_census.h"
+#include "gossip/base/hash.h"
 
 /* After a walk the next one waits so many times its processor time: however often nodes ask, walks take a fifth of a core. */
 #define PAUSE_FACTOR 4
@@ -86,6 +88,23 @@ static void describe_backends(struct agent *a, struct flow_census *census)
 	}
 }
 
+/* A node's region as a member of a Bloom filter. */
+static uint32_t region_bits(const struct route_node *n)
+{
+	return dp_former_bits(
+		(uint32_t)hash_end(hash_add(HASH_INIT, n->node.region, strlen(n->node.region))));
+}
+
+static void describe_edges(const struct agent *a, struct flow_census *census)
+{
+	const struct route_view *v = &a->world->view;
+
+	for (size_t i = 0; a->maps->plan && i < v->node_count; i++)
+		census->edge_bits[plan_node_idx(a->maps->plan, &v->node[i].id) % DP_NODE_MAX] =
+			region_bits(&v->node[i]);
+	census->edge_bits[0] = 0;
+}
+
 /* If this fails, the query's next repetition tries again. */
 static void begin_walk(struct agent *a)
 {
@@ -108,6 +127,7 @@ static void begin_walk(struct agent *a)
 	w->census.rev_fd = fcntl(a->maps->fds.rev, F_DUPFD_CLOEXEC, 0);
 	w->census.young_fd = fcntl(a->maps->fds.young, F_DUPFD_CLOEXEC, 0);
 	describe_backends(a, &w->census);
+	describe_edges(a, &w->census);
 	(void)uv_queue_work(a->uv, &w->req, on_work, on_work_done); /* fails without on_work only */
 	a->flows->census.running = w;
 }
@@ -134,6 +154,21 @@ static bool add_flows(const struct agent *a, const struct own_backend *o, uint32
 	sum->tcp += b->tcp;
 	sum->udp += b->udp;
 	return true;
+}
+
+/* For a backend whose count add_flows() has found to be known. */
+static enum flow_vacancy vacancy_of(const struct agent *a, const struct own_backend *o,
+				    const struct node_id *asker)
+{
+	const struct route_node *n = agent_world_node(a->world, asker);
+	uint32_t entered;
+
+	if (!a->cfg.fwd_socket || !o->has_way)
+		return FLOW_OCCUPIED; /* nothing was counted */
+	entered = a->flows->census.last->census.backend[DP_TOKEN_SLOT(o->model.token)].entered;
+	if (!entered)
+		return FLOW_VACANT;
+	return n && (region_bits(n) & ~entered) ? FLOW_VACANT_FOR_ASKER : FLOW_OCCUPIED;
 }
 
 /* ---- drains */
@@ -229,8 +264,8 @@ static bool hears(const struct route_view *v, const char *id)
 	return false;
 }
 
-void agent_flows_reply(struct agent *a, const struct flow_message *query,
-		       struct flow_message *ret_reply)
+void agent_flows_reply(struct agent *a, const struct node_id *asker,
+		       const struct flow_message *query, struct flow_message *ret_reply)
 {
 	struct flow_message r = {
 		.id = query->id, .is_reply = true, .count_count = query->token_count};
@@ -248,6 +283,8 @@ void agent_flows_reply(struct agent *a, const struct flow_message *query,
 		r.count[i].is_known = o && o->model.token == query->token[i];
 		if (r.count[i].is_known)
 			r.is_pending = !add_flows(a, o, query->max_age_ms, &r.count[i]);
+		if (r.count[i].is_known && !r.is_pending)
+			r.count[i].vacancy = vacancy_of(a, o, asker);
 	}
 	if (r.is_pending) {
 		r.count_count = 0;

@@ -111,7 +111,7 @@ static void ask(struct agent *a, const struct survey *s, size_t i)
 	/* So the walk that the first try has started is recent enough for the later ones. */
 	q->message.max_age_ms = s->cfg.max_age_ms + (uint32_t)(now_ms - s->begun_ms);
 	if (!node_id_cmp(&q->node, &a->self)) {
-		agent_flows_reply(a, &q->message, &reply);
+		agent_flows_reply(a, &a->self, &q->message, &reply);
 		take_reply(a, s, q, &reply);
 	} else if (!a->loop || !agent_direct_addr(a, &q->node, &to)) {
 		q->is_over = true;
@@ -230,7 +230,7 @@ void agent_flows_recv(struct agent *a, const struct node_id *sender, const struc
 		on_reply(a, sender, &m);
 		return;
 	}
-	agent_flows_reply(a, &m, &reply);
+	agent_flows_reply(a, sender, &m, &reply);
 	send_message(a, from, &reply);
 }
 

@@ -21,6 +21,7 @@ struct agent_vip {
 	bool is_lingering; /* it is not served, but a withdrawal could only do harm */
 	bool has_failure;  /* the backends of a service on it are unhealthy or on unreached nodes */
 	struct route_damping damping;
+	uint64_t normal_ms; /* since when its offer has been normal; 0 = it is not */
 };
 
 static int vip_cmp(const void *x, const void *y)
@@ -120,6 +121,19 @@ struct ip_prefix agent_fwd_route_for(const struct agent *a, const struct ip_addr
 		    (!best || p->bits > best->bits))
 			best = p;
 	return best ? *best : (struct ip_prefix){*vip, 128};
+}
+
+bool agent_fwd_may_regain_clients(const struct agent *a, const struct model_service *s)
+{
+	for (size_t i = 0; a->cfg.self.is_edge && i < s->vip_count; i++) {
+		const struct agent_vip *v = find_vip(a->link->candidate, a->link->candidate_count,
+						     agent_fwd_route_for(a, &s->vip[i]));
+
+		if (model_prefixes_have(&a->cfg.self.vips, &s->vip[i]) &&
+		    (!v || !v->normal_ms || agent_now_ms(a) < v->normal_ms + PLAN_PREV_MS))
+			return true;
+	}
+	return false;
 }
 
 static bool is_lingering(const struct agent *a, const struct route_entry *en,
@@ -279,6 +293,8 @@ static void choose_offer(struct agent *a, struct agent_vip *v, enum route_offer 
 		v->damping = old->damping;
 	route_damp(&v->damping, MIN(wanted, limit), is_drained ? OFFER_BY_DRAIN : cause,
 		   agent_now_ms(a));
+	if (v->damping.offer == OFFER_NORMAL)
+		v->normal_ms = old && old->normal_ms ? old->normal_ms : agent_now_ms(a);
 	if (old && old->damping.failures < DAMPING_FAILURES &&
 	    v->damping.failures == DAMPING_FAILURES)
 		agent_log("warn", "vip_damped", "address=%s", vip_text(&v->to, text));

@@ -4,7 +4,7 @@
 # Long: traffic returns only to a path that has been stable
 . tests/net/net.sh
 . tests/lab/paths.sh
-NEAR=198.51.100.1 FAR=198.51.100.2 BACK=198.51.100.4 BULK=198.51.100.3 BULK6=2001:db8:100::3
+NEAR=198.51.100.1 FAR=198.51.100.2 BACK=198.51.100.4 KEPT=198.51.100.5 BULK=198.51.100.3 BULK6=2001:db8:100::3
 lab_up
 for region in ams nyc fra; do lab_region $region; done
 lab_client c ams
@@ -20,20 +20,24 @@ lab_start_all
 lab_ctl ams-1 service add near --vip $NEAR --port udp/7000 --port tcp/7000 >/dev/null
 lab_ctl ams-1 service add far --vip $FAR --port udp/7000 --port tcp/7000 >/dev/null
 lab_ctl ams-1 service add back --vip $BACK --port udp/7000 >/dev/null
+lab_ctl ams-1 service add kept --vip $KEPT --port udp/7000 >/dev/null
 lab_ctl ams-1 service add bulk --vip $BULK --vip $BULK6 --port tcp/7001 --port udp/7001 >/dev/null
-for node in ams-1 ams-2 nyc-1; do
-	lab_app "flows-$node" $node "$OUT/lab/flows" serve 7000 $node
-	soon lab_ctl $node backend add near "$(lab_addr4 $node):7000"
-done
+for node in ams-1 ams-2 nyc-1; do lab_app "flows-$node" $node "$OUT/lab/flows" serve 7000 $node; done
 lab_app echo-tcp nyc-1 socat -t 60 TCP6-LISTEN:7001,fork,reuseaddr EXEC:cat
 lab_app echo-udp nyc-1 socat UDP6-RECVFROM:7001,fork PIPE
-soon lab_ctl nyc-1 backend add far "$(lab_addr4 nyc-1):7000"
+for service in near far kept; do soon lab_ctl nyc-1 backend add $service "$(lab_addr4 nyc-1):7000"; done
 soon lab_ctl ams-2 backend add back "$(lab_addr4 ams-2):7000"
 for address in "$(lab_addr4 nyc-1)" "[$(lab_addr6 nyc-1)]"; do soon lab_ctl nyc-1 backend add bulk "$address:7001"; done
-for node in "${LAB_NODES[@]}"; do soon passing "$node" 7; done
+for node in "${LAB_NODES[@]}"; do soon passing "$node" 6; done
 
 answers() { is "$(udp_whoami c $FAR 7000)" nyc-1; }
 all_answer() { for _ in {1..30}; do answers || return 1; done; }
+all_answer_near() { for _ in {1..30}; do like "$(udp_whoami c $NEAR 7000)" 'ams-?' || return 1; done; }
+forgets_nyc() { # NODE
+	for port in {1..8}; do
+		is "$(lab_ctl "$1" trace udp "192.0.2.1:$port" $NEAR:7000 | grep -o 'ams-\|nyc-' | sort -u)" ams- || return 1
+	done
+}
 hold() { # NAME VIP UDP-FLOWS TCP-FLOWS
 	mkfifo "$LAB_DIR/$1.in"
 	lab_app "$1" c sh -c "exec $OUT/lab/flows hold $2 7000 $3 $4 <>$LAB_DIR/$1.in >>$LAB_DIR/$1.out"
@@ -56,12 +60,24 @@ blames_the_path() { is "$(lab_ctl "$1" --json status | jq -r '.problem_list[].te
 suspicions() { cat "$LAB_DIR"/*/edged.log | grep -c 'member .*state=\(suspect\|dead\)'; }
 
 ok 'the clients of ams are served in nyc' soon answers
+hold kept $KEPT 60 0
+ok '... and have UDP flows there' go_on kept
+echo quiet >"$LAB_DIR/kept.in"
+soon grep -qx '{}' "$LAB_DIR/kept.out"
+# Two services fail back from nyc to ams.
+soon lab_ctl ams-2 backend add kept "$(lab_addr4 ams-2):7000"
+for node in ams-1 ams-2; do soon lab_ctl $node backend add near "$(lab_addr4 $node):7000"; done
+for node in "${LAB_NODES[@]}"; do soon passing "$node" 9; done
+for node in ams-1 ams-2; do ok "$node forgets the earlier owner in nyc, which has no flows" soon forgets_nyc $node; done
+ok 'the silent flows that nyc has stay there' go_on kept
+lab_app_kill kept
 hold near $NEAR 20 40
 hold far $FAR 0 60
 ok 'flows work before the cut' all_go_on
 before=$(suspicions)
 
 lab_separate ams nyc
+ok 'new flows inside ams lose nothing as the cut begins' all_answer_near
 ok 'control: ams-1 cannot reach nyc-1' eval "! lab_in ams-1 socat -u /dev/null TCP:$(lab_addr4 nyc-1):7000,connect-timeout=1"
 ok 'weights change during the cut' weigh ams-2 10
 ok 'both ends use a node in fra' soon goes_through 'fra-?'

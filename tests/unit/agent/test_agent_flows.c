@@ -152,7 +152,9 @@ static void test_count_when_replies_are_lost_or_pending_then_asks_again(void **s
 {
 	struct agent_backend_flows list[FLOW_QUERY_TOKENS_MAX + 1];
 	struct node_id peer = start_with_peer(*state);
-	struct flow_message reply = {.is_reply = true, .count_count = 1, .count[0] = {3, 2, true}};
+	struct flow_message reply = {.is_reply = true,
+				     .count_count = 1,
+				     .count[0] = {3, 2, true, FLOW_VACANT_FOR_ASKER}};
 
 	for (uint32_t i = 0; i <= FLOW_QUERY_TOKENS_MAX; i++)
 		list[i] = (struct agent_backend_flows){.node = peer, .token = i + 1};
@@ -171,12 +173,14 @@ static void test_count_when_replies_are_lost_or_pending_then_asks_again(void **s
 	reply.count_count = FLOW_QUERY_TOKENS_MAX;
 	receive(&(struct node_id){{7}}, &reply);	   /* not the node that was asked */
 	for (size_t i = 0; i < FLOW_QUERY_TOKENS_MAX; i++) /* the largest reply */
-		reply.count[i] = (struct flow_count){UINT32_MAX, UINT32_MAX, true};
+		reply.count[i] =
+			(struct flow_count){UINT32_MAX, UINT32_MAX, true, FLOW_VACANT_FOR_ASKER};
 	receive(&peer, &reply);
 	go_on(0);
 	assert_true(is_counted);
 	assert_int_equal(list[0].count.tcp, UINT32_MAX);
 	assert_int_equal(list[FLOW_QUERY_TOKENS_MAX].count.udp, 2);
+	assert_int_equal(list[FLOW_QUERY_TOKENS_MAX - 1].count.vacancy, FLOW_VACANT_FOR_ASKER);
 	node_stop(*state);
 }
 

@@ -595,12 +595,78 @@ static void test_node_rm_when_live_nodes_do_not_answer_then_refused(void **state
 	node_stop(*state);
 }
 
+static bool remembers_owners(void)
+{
+	struct plan_prev prev;
+
+	agent_ops_refresh(current->agent);
+	assert_int_equal(plan_prev_digest(current->agent->maps->plan, "dns", 4,
+					  (struct ip_port_range){0}, &prev),
+			 0);
+	return prev.row_count != 0;
+}
+
+static bool has_asked_for_flows(void)
+{
+	struct flow_message m;
+
+	return direct.count && !flow_message_decode(direct.payload, direct.len, &m) && !m.is_reply;
+}
+
+static void answer_vacancy(const struct node_id *from, enum flow_vacancy vacancy)
+{
+	uint8_t buf[GOSSIP_DIRECT_MAX];
+	struct flow_message m;
+
+	direct.count = 0;
+	now_ms += 2000;
+	turn_until(has_asked_for_flows);
+	assert_int_equal(flow_message_decode(direct.payload, direct.len, &m), 0);
+	m = (struct flow_message){.id = m.id,
+				  .is_reply = true,
+				  .count_count = 1,
+				  .count[0] = {.is_known = true, .vacancy = vacancy}};
+	agent_flows_recv(current->agent, from, &direct.to, buf,
+			 (size_t)flow_message_encode(&m, buf, sizeof(buf)));
+	fake_clock_turn(&current->uv);
+}
+
+static void
+test_failback_when_far_flows_entered_elsewhere_then_only_a_new_edge_seeks_them(void **state)
+{
+	struct model_backend local = backend("dns", "10.80.0.1", 53);
+	struct far nyc = far_region(1);
+
+	node_ready(*state);
+	add_dns();
+	tell("nyc", &nyc, 1);
+	assert_int_equal(used(), 1);
+	add_backend(&local, 0, "");
+	assert_true(remembers_owners());
+	answer_vacancy(&nyc.id[0], FLOW_VACANT_FOR_ASKER);
+	assert_true(remembers_owners());
+	now_ms += PLAN_PREV_MS;
+	agent_backend_drain(current->agent, "dns/10.80.0.1:53", true, &by_me, on_answer, NULL);
+	expect(0, "");
+	agent_ops_refresh(current->agent);
+	now_ms += 60000;
+	agent_backend_drain(current->agent, "dns/10.80.0.1:53", false, &by_me, on_answer, NULL);
+	expect(0, "");
+	assert_true(remembers_owners());
+	answer_vacancy(&nyc.id[0], FLOW_OCCUPIED);
+	assert_true(remembers_owners());
+	answer_vacancy(&nyc.id[0], FLOW_VACANT_FOR_ASKER);
+	assert_false(remembers_owners());
+	node_stop(*state);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(test_summary_when_it_comes_then_its_ways_are_routes_until_the_next_one),
+		CASE(test_failback_when_far_flows_entered_elsewhere_then_only_a_new_edge_seeks_them),
 		CASE(test_prefix_when_its_only_backend_flaps_then_its_route_is_damped),
 		CASE(test_prefix_when_two_contain_a_vip_then_bgp_is_asked_for_the_longer),
 		CASE(test_region_when_nodes_or_all_of_it_fall_then_words_first_and_routes_follow),

@@ -140,6 +140,39 @@ static void test_take_when_an_entry_is_in_this_state_then_it_counts_or_not(void 
 	}
 }
 
+static void test_take_when_a_search_could_find_a_flow_then_its_edge_is_noted(void **state)
+{
+	static const struct {
+		uint8_t l4_proto;
+		bool is_assured;
+		uint32_t state, silent_s, edge_idx, entered;
+	} rows[] = {
+		{IPPROTO_UDP, true, DP_FLOW_ANSWERED, DP_IDLE_UDP_S - 10, 2, 0x70},
+		{IPPROTO_UDP, true, DP_FLOW_ANSWERED, DP_IDLE_UDP_S + 10, 2, 0},
+		{IPPROTO_UDP, false, DP_FLOW_ANSWERED, DP_IDLE_UDP_NEW_S - 10, 2, 0x70},
+		{IPPROTO_UDP, false, DP_FLOW_ANSWERED, DP_IDLE_UDP_NEW_S + 10, 2, 0},
+		{IPPROTO_TCP, true, 0, 1000, 3, UINT32_MAX},
+		{IPPROTO_TCP, true, DP_FLOW_CLOSING, 0, 2, 0},
+	};
+
+	(void)state;
+	need_maps();
+	census->edge_bits[2] = 0x70;
+	for (size_t i = 0; i < COUNT(rows); i++) {
+		struct dp_flow_rev_key k = key_of(rows[i].l4_proto, 1, 2);
+		struct dp_flow_rev r = entry_of(rows[i].state, rows[i].silent_s);
+
+		r.edge_idx = rows[i].edge_idx;
+		put_young(SETS - 1, !rows[i].is_assured, k, r);
+		if (rows[i].is_assured)
+			put_assured(k, r);
+		backend->entered = 0;
+		take();
+		assert_int_equal(backend->entered, rows[i].entered);
+		(void)bpf_map_delete_elem(census->rev_fd, &k);
+	}
+}
+
 static void test_take_when_entries_are_not_this_backends_then_none_counts(void **state)
 {
 	struct dp_flow_rev former = entry_of(0, 0), beyond = former;
@@ -205,6 +238,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(test_take_when_an_entry_is_in_this_state_then_it_counts_or_not),
+		CASE(test_take_when_a_search_could_find_a_flow_then_its_edge_is_noted),
 		CASE(test_take_when_entries_are_not_this_backends_then_none_counts),
 		CASE(test_take_when_sockets_are_gone_then_their_entries_do_not_count),
 	};

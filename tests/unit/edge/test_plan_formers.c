@@ -315,6 +315,110 @@ static void test_siblings_when_standby_or_dialled_to_zero_then_they_get_no_flow(
 	}
 }
 
+static uint32_t bits_of(const struct edge *g, size_t node)
+{
+	return dp_former_bits(plan_node_num(&g->node[node].id));
+}
+
+static uint32_t flows_leading_to(const struct edge *g, uint32_t backend)
+{
+	uint32_t n = 0;
+
+	for (uint32_t f = 0; f < FLOWS; f++)
+		n += is_found(g, f, backend);
+	return n;
+}
+
+/* The rows pass from backends 1 and 2 in nyc to backend 3, and a minute later partly to backend 4. */
+static void fail_back(struct edge *g, uint8_t l4_proto)
+{
+	edge_init(g, 2, 0);
+	g->service.port[0].l4_proto = l4_proto;
+	for (size_t i = 0; i < 2; i++)
+		strcpy(g->node[i].node.region, "nyc");
+	step(g, 0);
+	for (size_t i = 2; i < 4; i++) {
+		g->has[i] = true;
+		step(g, 60000);
+	}
+}
+
+static uint32_t ask(struct edge *g)
+{
+	struct route_backend backend[N];
+	struct route_plan *routes;
+	struct route_view view;
+	uint32_t sought, svc_idx;
+
+	see(g, backend, &view);
+	assert_int_equal(route_compute(&view, &routes), 0);
+	g->now_ms += 60000;
+	sought = plan_vacancy_ask(g->s, &view, routes->entry, g->now_ms, &svc_idx);
+	route_free(routes);
+	return sought;
+}
+
+static void answer(struct edge *g, uint32_t nodes)
+{
+	static uint32_t occupied[DP_SVC_MAX];
+
+	occupied[plan_svc_idx(g->s, "dns", 4, (struct ip_port_range){0})] = nodes;
+	plan_vacancy_answer(g->s, occupied);
+	step(g, 0);
+}
+
+static void test_vacancy_when_a_far_owner_has_no_flow_then_only_it_is_forgotten(void **state)
+{
+	static struct edge g;
+	uint32_t second, third;
+
+	(void)state;
+	fail_back(&g, IPPROTO_UDP);
+	assert_true(flows_leading_to(&g, 1) > 0 && rows_with_formers(&g) > 0);
+	second = flows_leading_to(&g, 2);
+	third = flows_leading_to(&g, 3);
+	assert_int_equal(ask(&g), bits_of(&g, 0) | bits_of(&g, 1) | bits_of(&g, 2));
+	answer(&g, bits_of(&g, 1));
+	assert_int_equal(flows_leading_to(&g, 1), 0);
+	assert_int_equal(flows_leading_to(&g, 2), second);
+	assert_int_not_equal(ask(&g), 0);
+	answer(&g, 0);
+	assert_int_equal(flows_leading_to(&g, 2), 0);
+	assert_int_equal(flows_leading_to(&g, 3), third);
+	assert_false(plan_vacancy_is_due(g.s, UINT64_MAX));
+	plan_state_free(g.s);
+}
+
+/* Flows may have begun on the far backends after the question. */
+static void test_vacancy_when_rows_change_before_the_answer_then_it_is_ignored(void **state)
+{
+	static struct edge g;
+
+	(void)state;
+	fail_back(&g, IPPROTO_UDP);
+	assert_int_not_equal(ask(&g), 0);
+	g.has[2] = g.has[3] = false;
+	step(&g, 10);
+	g.has[2] = true;
+	step(&g, 10);
+	answer(&g, 0);
+	assert_int_equal(flows_leading_to(&g, 1) + flows_leading_to(&g, 2), FLOWS);
+	plan_state_free(g.s);
+}
+
+static void test_vacancy_when_new_flows_start_no_search_then_nobody_is_asked(void **state)
+{
+	static struct edge g;
+
+	(void)state;
+	fail_back(&g, IPPROTO_TCP);
+	assert_int_equal(ask(&g), 0);
+	g.service.hash = DP_HASH_SOURCE;
+	step(&g, 0);
+	assert_int_not_equal(ask(&g), 0);
+	plan_state_free(g.s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -329,6 +433,11 @@ int main(void)
 			test_diff_when_sibling_on_the_node_fails_then_the_node_is_still_named),
 		cmocka_unit_test(
 			test_workers_when_backends_fail_or_drain_then_their_nodes_are_listed),
+		cmocka_unit_test(
+			test_vacancy_when_a_far_owner_has_no_flow_then_only_it_is_forgotten),
+		cmocka_unit_test(
+			test_vacancy_when_rows_change_before_the_answer_then_it_is_ignored),
+		cmocka_unit_test(test_vacancy_when_new_flows_start_no_search_then_nobody_is_asked),
 		cmocka_unit_test(test_diff_when_back_in_touch_then_own_rows_name_the_other_workers),
 		cmocka_unit_test(
 			test_workers_when_only_a_drained_backend_is_reached_then_it_is_searched_first),
