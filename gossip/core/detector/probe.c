@@ -146,66 +146,6 @@ static uint64_t ack_wait_ms(const struct gossip_core *c, const struct member *m)
 
 /* ---- our own */
 
-static bool has_helper_in_region(const struct probe *p, enum probe_helper end,
-				 const struct member *x)
-{
-	for (unsigned int i = HELPER_THIRD; i < end; i++)
-		if (p->helper[i] && member_same_region(x, p->helper[i]))
-			return true;
-	return false;
-}
-
-/* Lower is better. The costs are in milliseconds, and distances are rounded to spread the work. */
-static uint64_t helper_cost(struct gossip_core *c, const struct probe *p, enum probe_helper kind,
-			    const struct member *x)
-{
-	uint64_t cost = probe_is_path_known(c, x) ? 0 : ACK_MAX_MS;
-
-	if (x->path.is_late || x->path.is_silent || x->reach.fails || x->vote_count)
-		cost += HANDSHAKE_MS;
-	if (has_helper_in_region(p, kind, x))
-		return kind == HELPER_SPARE && x != p->helper[HELPER_THIRD] ? cost + 2 * ACK_MAX_MS
-									    : UINT64_MAX;
-	if (kind == HELPER_THIRD && !reach_is_bridge(c, x, p->m))
-		cost += 1 + (x->rtt_us ? roundup(x->rtt_us / 1000, ACK_SLACK_MS) : GUESS_MAX_MS);
-	return cost;
-}
-
-static void choose_by_region(struct gossip_core *c, struct probe *p, enum probe_helper kind)
-{
-	size_t count = c->members->ring_count, start = core_random_below(c, count);
-	uint64_t lowest = UINT64_MAX, cost;
-
-	for (size_t i = 0; i < count && lowest; i++) {
-		struct member *x = c->members->ring[(start + i) % count];
-
-		if (x->state != GOSSIP_ALIVE || x == p->m || member_same_region(x, c->self) ||
-		    member_same_region(x, p->m) != (kind == HELPER_RANDOM))
-			continue;
-		cost = helper_cost(c, p, kind, x);
-		if (cost < lowest) {
-			lowest = cost;
-			p->helper[kind] = x;
-		}
-	}
-}
-
-static void choose_helpers(struct gossip_core *c, struct probe *p)
-{
-	struct member **h = p->helper;
-
-	h[HELPER_BEFORE] = member_neighbour(c, p->m, true, c->self);
-	h[HELPER_AFTER] = member_neighbour(c, p->m, false, c->self);
-	h[HELPER_RANDOM] = member_random_alive(c, p->m, h[HELPER_AFTER]);
-	for (unsigned int i = HELPER_RANDOM; i < PROBE_HELPERS; i++)
-		if (!member_same_region(p->m, c->self) && (i <= HELPER_THIRD || h[i - 1]))
-			choose_by_region(c, p, i);
-	for (unsigned int i = 0; i < PROBE_HELPERS; i++)
-		for (unsigned int k = 0; k < i; k++)
-			if (h[k] == h[i])
-				h[k] = NULL;
-}
-
 /* The way through a third region may take longer than the burst. The verdict waits for it, unless another node of the target's
  * region answers, which rules out a cut. */
 static void await_detour(struct gossip_core *c, struct probe *p)
@@ -235,26 +175,17 @@ static unsigned int burst_rounds(struct gossip_core *c, const struct probe *p)
 	return p->is_data_acked && !reach_is_clean(c, p->m) ? 2 * rounds : rounds;
 }
 
-/* Each third region is asked in every round, because it may be the only way. The other helpers then take turns. */
-static bool is_helper_due(const struct probe *p, enum probe_helper kind)
-{
-	const struct member *x = p->helper[kind];
-
-	return x && (!p->helper[HELPER_THIRD] || kind % 2 != p->stage % 2 ||
-		     (kind >= HELPER_THIRD && !has_helper_in_region(p, kind, x)));
-}
-
 static void burst_round(struct gossip_core *c, struct probe *p)
 {
 	struct wire_out o;
 
 	if (p->stage == 0)
-		choose_helpers(c, p);
+		probe_choose_helpers(c, p);
 	p->stage++;
 	send_probe(c, p);
 	send_data_ping(c, p);
 	for (unsigned int i = 0; i < PROBE_HELPERS; i++) {
-		if (!is_helper_due(p, i))
+		if (!probe_is_helper_due(p, i))
 			continue;
 		version_begin(c, &o, c->dgram, sizeof(c->dgram), WIRE_ASK);
 		wire_put_cookie(&o, p->cookie);

@@ -103,6 +103,10 @@ void probe_void(struct gossip_core *c);
 /* It was asked for seconds in which we ran, and did not answer once. */
 bool probe_is_unheard(const struct gossip_core *c, const struct member *m);
 
+/* probe_helpers.c */
+void probe_choose_helpers(struct gossip_core *c, struct probe *p);
+bool probe_is_helper_due(const struct probe *p, enum probe_helper kind); /* in this round */
+
 /* failure_detector.c */
 void suspect_cast_vote(struct gossip_core *c, struct member *m);
 void suspect_health(struct gossip_core *c, int change);
