@@ -127,6 +127,9 @@ for name, damage in {
     path_fault(name, damage, "regions=3|4", outage_s=BYPASS_S, spares=LOCAL)
     path_fault(f"{name}-without-bypass", damage, f"regions=2 {LOCAL}")
 
+# A lossy path is bypassed only after about 10 s, so only local services are judged.
+path_fault("lossy", paths.cut("lab_cut_path fra nyc 40"), f"regions!=1 {LOCAL}")
+
 for options in [], ["--edge-only"], ["--backends-only"]:
     fault(
         "regions",
