@@ -108,7 +108,7 @@ void ctl_put_drains(const struct ctl_look *l, struct ctl_out *o);
 
 /* regions.c: "regions": [...] into the open map; nodes that summaries name, as items of the open list. */
 void ctl_put_regions(const struct ctl_look *l, struct ctl_out *o);
-void ctl_put_far_node(const struct route_node *n, struct ctl_out *o);
+void ctl_put_far_node(const struct ctl_look *l, const struct route_node *n, struct ctl_out *o);
 
 /* Parts that status and the lists share: "services": [...], "backends": [...] into the open map. */
 void ctl_put_services(const struct ctl_look *l, size_t count, struct ctl_out *o);

@@ -32,7 +32,7 @@ static const char *name_of(const struct ctl_look *l, const struct gossip_region 
 	return buf;
 }
 
-void ctl_put_far_node(const struct route_node *n, struct ctl_out *o)
+void ctl_put_far_node(const struct ctl_look *l, const struct route_node *n, struct ctl_out *o)
 {
 	char id[2 * NODE_ID_BYTES + 1], addr[IP_TEXT_MAX];
 
@@ -50,6 +50,7 @@ void ctl_put_far_node(const struct route_node *n, struct ctl_out *o)
 	ctl_key_nil(o, "rtt_us");
 	ctl_key_uint(o, "path_mtu", 0);
 	ctl_key_text(o, "format", "");
+	ctl_key_text(o, "relay", agent_bypass_relay(l->cfg->agent, &n->node.mesh_addr));
 	ctl_key_bool(o, "is_self", false);
 	ctl_key_bool(o, "is_in_site", false);
 	ctl_key_bool(o, "is_site_only", false);

@@ -8,7 +8,7 @@
  *             forwarder: {is_up, text, has_metadata: XDP can tell TC its verdict, is_ready, routes_ms, compute_us, compute_us_max, version}, gossip, loop (stats.c)}
  * node.list  {nodes: [node]}
  *   node     {name, region, id: hex, addr: "ADDR:PORT", state, since_ms, heard_ms, data_heard_ms, rtt_us (nil = not
- *             measured), path_mtu (0: not measured), format, is_self, is_in_site, is_site_only, is_summary: all that is known of it comes from its region's summary, is_removed, is_edge, is_worker, is_drained, has_forwarder, is_behind, behind_ms, lacks_records, lacks_writers,
+ *             measured), path_mtu (0: not measured), format, relay, is_self, is_in_site, is_site_only, is_summary: all that is known of it comes from its region's summary, is_removed, is_edge, is_worker, is_drained, has_forwarder, is_behind, behind_ms, lacks_records, lacks_writers,
  *             lacks_shared, ahead_writers (0 unless it is behind), generation, version}
  */
 #include <sodium.h>
@@ -43,6 +43,7 @@ static void put_node(const struct ctl_look *l, const struct gossip_member *m, st
 	ctl_key_uint_or_nil(o, "rtt_us", m->rtt_us > 0, m->rtt_us);
 	ctl_key_uint(o, "path_mtu", agent_path_mtu(l->cfg->agent, &ip));
 	ctl_key_text(o, "format", agent_tunnel_format(l->cfg->agent, &ip));
+	ctl_key_text(o, "relay", agent_bypass_relay(l->cfg->agent, &ip));
 	ctl_key_bool(o, "is_self", m->is_self);
 	ctl_key_bool(o, "is_in_site", agent_site_state(l->cfg->agent, &ip) == PROBER_SITE_USED);
 	ctl_key_bool(o, "is_site_only", agent_is_site_only(l->cfg->agent, ip.b));
@@ -83,7 +84,7 @@ size_t ctl_put_nodes(const struct ctl_look *l, const char *name, struct ctl_out 
 
 		if (!far->is_summary || (name && strcmp(far->node.name, name) != 0))
 			continue;
-		ctl_put_far_node(far, o);
+		ctl_put_far_node(l, far, o);
 		n++;
 	}
 	ctl_end(o);

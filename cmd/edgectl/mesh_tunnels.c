@@ -182,7 +182,10 @@ int mesh_status(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit 
 			ectl_cell(t, "%u", (unsigned int)ectl_uint(n, "path_mtu"));
 		else
 			ectl_cell(t, "-");
-		ectl_cell(t, "%s", ectl_bool(n, "is_in_site") ? "site" : "mesh");
+		if (*ectl_str(n, "relay"))
+			ectl_cell(t, "via:%s", ectl_str(n, "relay"));
+		else
+			ectl_cell(t, "%s", ectl_bool(n, "is_in_site") ? "site" : "mesh");
 		ectl_cell(t, "%s", *ectl_str(n, "format") ? ectl_str(n, "format") : "-");
 	}
 	ectl_table_print(t, "");

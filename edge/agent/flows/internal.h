@@ -68,6 +68,13 @@ void agent_linger_tick(struct agent *a);
 /* ---- vacancy.c: asks the rows' earlier owners in other regions for their flows */
 void agent_vacancy_tick(struct agent *a);
 
+/* ---- direct.c: the way of queries and replies */
+/* False: the node's edged is not known to run. */
+bool agent_direct_addr(const struct agent *a, const struct node_id *id,
+		       struct gossip_addr *ret_addr);
+void agent_direct_ask(struct agent *a, const struct node_id *id, const struct gossip_addr *addr,
+		      const struct flow_message *query);
+
 /* ---- survey.c: queries to many nodes, repeated until each has replied or its time is up */
 struct survey_query {
 	struct node_id node;
@@ -86,8 +93,8 @@ struct survey_config {
 	void (*cb)(void *arg);
 	void *arg;
 };
-bool agent_direct_addr(const struct agent *a, const struct node_id *id,
-		       struct gossip_addr *ret_addr);
+void agent_survey_reply(struct agent *a, const struct node_id *sender,
+			const struct flow_message *reply);
 void agent_surveys_close(struct agent *a);
 int agent_survey_start(struct agent *a, const struct survey_config *cfg); /* -ENOMEM */
 

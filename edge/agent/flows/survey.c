@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <sodium.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "edge/agent/flows/internal.h"
 #include "gossip/base/hash_table.h"
@@ -60,33 +59,6 @@ static void note_silent(struct agent_surveys *all, const struct node_id *id)
 
 /* ---- one query */
 
-static void send_message(struct agent *a, const struct gossip_addr *to,
-			 const struct flow_message *m)
-{
-	uint8_t buf[GOSSIP_DIRECT_MAX];
-	int len = flow_message_encode(m, buf, sizeof(buf));
-
-	if (len > 0)
-		gossip_loop_send_direct(a->loop, to, buf, (size_t)len);
-}
-
-/* False: its edged is not known to run. A summary has no ports, so its nodes are taken to use the same one as this node. */
-bool agent_direct_addr(const struct agent *a, const struct node_id *id,
-		       struct gossip_addr *ret_addr)
-{
-	const struct route_node *n = agent_world_node(a->world, id);
-	struct gossip_member m;
-
-	if (!n || !gossip_core_member_get(a->core, n->is_summary ? &a->self : id, &m))
-		return false;
-	if (n->is_summary) {
-		memcpy(m.addr.ip, n->node.mesh_addr.b, sizeof(m.addr.ip));
-		m.state = n->state;
-	}
-	*ret_addr = m.addr;
-	return m.state == GOSSIP_ALIVE;
-}
-
 static void take_reply(struct agent *a, const struct survey *s, struct survey_query *q,
 		       const struct flow_message *reply)
 {
@@ -122,7 +94,7 @@ static void ask(struct agent *a, const struct survey *s, size_t i)
 	} else {
 		q->tries++;
 		q->due_ms = now_ms + RETRY_MS;
-		send_message(a, &to, &q->message);
+		agent_direct_ask(a, &q->node, &to, &q->message);
 	}
 }
 
@@ -197,8 +169,8 @@ int agent_survey_start(struct agent *a, const struct survey_config *cfg)
 	return 0;
 }
 
-static void on_reply(struct agent *a, const struct node_id *sender,
-		     const struct flow_message *reply)
+void agent_survey_reply(struct agent *a, const struct node_id *sender,
+			const struct flow_message *reply)
 {
 	struct survey *s;
 
@@ -213,25 +185,6 @@ static void on_reply(struct agent *a, const struct node_id *sender,
 		take_reply(a, s, &s->cfg.query[i], reply);
 		uv_timer_start(&a->flows->surveys.timer, on_timer, 0, 0);
 	}
-}
-
-void agent_flows_recv(struct agent *a, const struct node_id *sender, const struct gossip_addr *from,
-		      const uint8_t *payload, size_t len)
-{
-	struct flow_message m, reply;
-
-	if (a->is_closing)
-		return;
-	if (flow_message_decode(payload, len, &m)) {
-		agent_recent_recv(a, sender, payload, len);
-		return;
-	}
-	if (m.is_reply) {
-		on_reply(a, sender, &m);
-		return;
-	}
-	agent_flows_reply(a, sender, &m, &reply);
-	send_message(a, from, &reply);
 }
 
 void agent_surveys_close(struct agent *a)

@@ -79,10 +79,13 @@ static void name_relay(struct agent *a, struct probed *p, uint32_t relay_idx)
 
 	p->relay_name[0] = 0;
 	for (const struct probed *relay = a->view->probed; relay_idx && relay;
-	     relay = relay->hh.next)
-		if (relay->node_idx == relay_idx)
-			snprintf(p->relay_name, sizeof(p->relay_name), "%s",
-				 agent_node_name(a, &relay->id, name));
+	     relay = relay->hh.next) {
+		if (relay->node_idx != relay_idx)
+			continue;
+		p->relay_id = relay->id;
+		snprintf(p->relay_name, sizeof(p->relay_name), "%s",
+			 agent_node_name(a, &relay->id, name));
+	}
 	if (relay_idx && !p->relay_name[0])
 		return;
 	p->named_relay_idx = relay_idx;

@@ -103,6 +103,7 @@ struct probed {
 	struct node_id id;
 	uint32_t node_idx; /* in the maps, 0 = none */
 	uint32_t named_relay_idx;
+	struct node_id relay_id; /* if there is a relay_name */
 	char region[MODEL_NAME_MAX], relay_name[MODEL_NAME_MAX];
 	uint64_t lost_due_ms; /* when a broken tunnel is logged as lost, 0 = never */
 	uint64_t sent_ms;     /* when it was last sent traffic */

@@ -56,6 +56,7 @@ echoes() { # BYTES WAIT-SECONDS SOCAT-ADDRESS
 	lab_in c socat -t "$2" - "$3" <"$LAB_DIR/sent" | cmp - "$LAB_DIR/sent"
 }
 weigh() { lab_ctl "$1" backend set near "$(lab_addr4 "$1"):7000" --weight "$2"; } # NODE WEIGHT
+drains_across() { like "$(lab_ctl ams-1 backend drain "nyc-1/near/$(lab_addr4 nyc-1):7000" --wait=10s 2>&1)" '*no flow is left'; }
 blames_the_path() { is "$(lab_ctl "$1" --json status | jq -r '.problem_list[].text' | cut -c1-27)" 'region ams cannot reach nyc'; } # NODE
 suspicions() { cat "$LAB_DIR"/*/edged.log | grep -c 'member .*state=\(suspect\|dead\)'; }
 
@@ -86,6 +87,8 @@ ok '... also from nyc to a worker that is no edge' soon eval 'is "$(udp_whoami d
 ok '... and that worker has a relay too' soon eval 'like "$(relay ams-2 far nyc-1)" "fra-?"'
 ok 'route show names the relay' like "$(lab_ctl ams-1 route show far)" '*reached through fra-?*'
 ok 'trace names it' like "$(lab_ctl ams-1 trace tcp 192.0.2.1:1 $FAR:7000)" '*goes through fra-?*'
+ok 'node list names it' like "$(lab_ctl ams-1 --json node list | jq -r '.nodes[] | select(.name == "nyc-1") | .relay')" 'fra-?'
+ok 'a drain hears the nodes across the cut' soon drains_across
 ok 'weights change again' eval 'weigh ams-2 1000 && weigh nyc-1 10'
 for vip in $BULK "[$BULK6]"; do
 	ok "bulk data to $vip returns intact" echoes 300000 60 "TCP:$vip:7001"

@@ -184,6 +184,36 @@ static void test_count_when_replies_are_lost_or_pending_then_asks_again(void **s
 	node_stop(*state);
 }
 
+/* The query comes in an envelope of this leg, which names `far`. Returns how many messages that caused. */
+static size_t receive_enveloped(uint8_t leg, const struct node_id *far)
+{
+	uint8_t buf[GOSSIP_DIRECT_MAX] = {0xc1, leg};
+	int len = flow_message_encode(&query, buf + 18, sizeof(buf) - 18);
+
+	memcpy(buf + 2, far->b, sizeof(far->b));
+	direct.count = 0;
+	agent_flows_recv(current->agent, &(struct node_id){{7}},
+			 &(struct gossip_addr){.port = 1234}, buf, 18 + (size_t)len);
+	return direct.count;
+}
+
+static void test_relay_when_a_query_has_an_envelope_then_it_takes_one_further_leg(void **state)
+{
+	struct node_id peer = start_with_peer(*state);
+
+	query = (struct flow_message){.id = 5};
+	assert_int_equal(receive_enveloped(1, &peer), 1);
+	assert_int_not_equal(direct.to.port, 1234);
+	assert_memory_equal(direct.payload, ((uint8_t[]){0xc1, 2, 7}), 3);
+	assert_int_equal(receive_enveloped(2, &peer), 1);
+	assert_int_equal(direct.to.port, 1234);
+	assert_int_equal(direct.payload[1], 1);
+	assert_memory_equal(direct.payload + 2, peer.b, sizeof(peer.b));
+	assert_int_equal(receive_enveloped(1, &(struct node_id){{8}}), 0);
+	assert_int_equal(receive_enveloped(3, &peer), 0);
+	node_stop(*state);
+}
+
 static void test_count_when_a_node_never_replies_then_unknown_and_soon_given_up(void **state)
 {
 	struct agent_backend_flows one = {.node = start_with_peer(*state), .token = 1};
@@ -370,6 +400,7 @@ int main(void)
 		CASE(test_reply_when_a_drain_is_named_then_confirms_it_only_once_written),
 		CASE(test_count_when_replies_are_lost_or_pending_then_asks_again),
 		CASE(test_count_when_a_node_never_replies_then_unknown_and_soon_given_up),
+		CASE(test_relay_when_a_query_has_an_envelope_then_it_takes_one_further_leg),
 		CASE(test_recent_when_connections_prove_unserved_then_the_share_follows),
 		CASE(test_recent_when_edges_drop_flows_then_only_the_service_counts_them),
 		CASE(test_recent_when_time_passes_then_lasts_a_minute_and_history_an_hour),

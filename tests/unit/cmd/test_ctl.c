@@ -18,7 +18,7 @@ static void test_status_when_asked_then_shows_nodes_services_backends(void **sta
 		"\"id\"=>\"09000000000000000000000000000000\", "
 		"\"addr\"=>\"10.0.0.2:7946\", \"state\"=>\"headless\", \"since_ms\"=>3200, "
 		"\"heard_ms\"=>200, \"data_heard_ms\"=>nil, \"rtt_us\"=>1500, \"path_mtu\"=>1360, "
-		"\"format\"=>\"gre\", "
+		"\"format\"=>\"gre\", \"relay\"=>\"\", "
 		"\"is_self\"=>false, "
 		"\"is_in_site\"=>false, \"is_site_only\"=>false, "
 		"\"is_summary\"=>false, \"is_removed\"=>false, "

@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Carries queries and replies between two nodes. If their tunnel is bypassed, the messages go through the same relay as the traffic. */
+#include <string.h>
+
+#include "edge/agent/flows/internal.h"
+
+#define ENVELOPE_TAG 0xc1 /* no MessagePack value begins with this byte, so older nodes ignore it */
+
+enum leg { LEG_TO_RELAY = 1, LEG_FROM_RELAY };
+
+struct envelope {
+	uint8_t tag, leg;
+	struct node_id far; /* the receiver on the first leg, and the sender on the second */
+};
+_Static_assert(sizeof(struct envelope) == 2 + NODE_ID_BYTES, "it is sent as it is");
+
+bool agent_direct_addr(const struct agent *a, const struct node_id *id,
+		       struct gossip_addr *ret_addr)
+{
+	const struct route_node *n = agent_world_node(a->world, id);
+	struct gossip_member m;
+
+	/* A summary has no ports, so its nodes are taken to use the same one as this node. */
+	if (!n || !gossip_core_member_get(a->core, n->is_summary ? &a->self : id, &m))
+		return false;
+	if (n->is_summary) {
+		memcpy(m.addr.ip, n->node.mesh_addr.b, sizeof(m.addr.ip));
+		m.state = n->state;
+	}
+	*ret_addr = m.addr;
+	return m.state == GOSSIP_ALIVE;
+}
+
+/* The message has an envelope that names `far`, unless that is NULL. */
+static void send_message(struct agent *a, const struct gossip_addr *to, const struct node_id *far,
+			 const struct flow_message *m)
+{
+	size_t at = far ? sizeof(struct envelope) : 0;
+	uint8_t buf[GOSSIP_DIRECT_MAX];
+	int len = flow_message_encode(m, buf + at, sizeof(buf) - at);
+
+	if (far)
+		memcpy(buf, &(struct envelope){ENVELOPE_TAG, LEG_TO_RELAY, *far}, at);
+	if (len > 0)
+		gossip_loop_send_direct(a->loop, to, buf, at + (size_t)len);
+}
+
+void agent_direct_ask(struct agent *a, const struct node_id *id, const struct gossip_addr *addr,
+		      const struct flow_message *query)
+{
+	const struct probed *p = agent_probed(a, addr->ip);
+	struct gossip_addr relay;
+
+	if (p && p->relay_name[0] && agent_direct_addr(a, &p->relay_id, &relay))
+		send_message(a, &relay, id, query);
+	else
+		send_message(a, addr, NULL, query);
+}
+
+static void forward(struct agent *a, const struct node_id *sender, const struct node_id *receiver,
+		    const uint8_t *payload, size_t len)
+{
+	uint8_t buf[GOSSIP_DIRECT_MAX];
+	struct gossip_addr to;
+
+	if (len > sizeof(buf) || !agent_direct_addr(a, receiver, &to))
+		return;
+	memcpy(buf, payload, len);
+	memcpy(buf, &(struct envelope){ENVELOPE_TAG, LEG_FROM_RELAY, *sender},
+	       sizeof(struct envelope));
+	gossip_loop_send_direct(a->loop, &to, buf, len);
+}
+
+void agent_flows_recv(struct agent *a, const struct node_id *sender, const struct gossip_addr *from,
+		      const uint8_t *payload, size_t len)
+{
+	struct envelope envelope = {0};
+	struct flow_message m, reply;
+
+	if (a->is_closing)
+		return;
+	if (len > sizeof(envelope) && payload[0] == ENVELOPE_TAG) {
+		memcpy(&envelope, payload, sizeof(envelope));
+		if (envelope.leg == LEG_TO_RELAY)
+			forward(a, sender, &envelope.far, payload, len);
+		if (envelope.leg != LEG_FROM_RELAY)
+			return;
+		sender = &envelope.far;
+		payload += sizeof(envelope);
+		len -= sizeof(envelope);
+	}
+	if (flow_message_decode(payload, len, &m)) {
+		agent_recent_recv(a, sender, payload, len);
+	} else if (m.is_reply) {
+		agent_survey_reply(a, sender, &m);
+	} else {
+		agent_flows_reply(a, sender, &m, &reply);
+		send_message(a, from, envelope.tag ? sender : NULL, &reply);
+	}
+}
