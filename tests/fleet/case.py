@@ -74,6 +74,8 @@ class Case:
         regions = self.mesh.regions if self.has("origin=everywhere") else [HOME]
         regions = [region for region in regions if self.mesh.edges(region)]
         self._await_vip()
+        if self.has("slow_start=4s spill=80 hash=source"):
+            time.sleep(WARM_S + 1)  # A client that spills would stay in another region.
         for region in regions:
             self._start_streams(region)
         self._start_holders(regions)
