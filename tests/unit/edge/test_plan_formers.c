@@ -335,7 +335,7 @@ static void fail_back(struct edge *g, uint8_t l4_proto)
 	edge_init(g, 2, 0);
 	g->service.port[0].l4_proto = l4_proto;
 	for (size_t i = 0; i < 2; i++)
-		strcpy(g->node[i].node.region, "nyc");
+		memcpy(g->node[i].node.region, "nyc", sizeof("nyc"));
 	step(g, 0);
 	for (size_t i = 2; i < 4; i++) {
 		g->has[i] = true;
