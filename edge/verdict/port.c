@@ -307,7 +307,8 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 		p->past.refused_ms = now_ms;
 	if (t->sign[DP_SIGN_ACKED] || t->sign[DP_SIGN_CLOSED] || t->sign[DP_SIGN_REPLY])
 		p->past.acked_ms = now_ms;
-	if (t->tally[DP_TALLY_SERVED])
+	/* After a fall, late replies may belong to earlier long polls. */
+	if (t->tally[DP_TALLY_SERVED] > (p->share.has_fallen ? t->tally[DP_TALLY_LATE] : 0))
 		p->past.repeats = 0;
 	else if (t->sign[DP_SIGN_ACCEPTED] > t->sign[DP_SIGN_OPENED])
 		p->past.repeats += t->sign[DP_SIGN_ACCEPTED] - t->sign[DP_SIGN_OPENED];

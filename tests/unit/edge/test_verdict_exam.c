@@ -309,6 +309,30 @@ static void test_junk_is_compared_with_one_region_only(void **state)
 	assert_false(verdict_is_compared(&port, now_ms));
 }
 
+static void test_late_polls_do_not_hide_that_only_syns_pass(void **state)
+{
+	const struct scene only_syns = {.traits = ACCEPTS | ANSWERS_PROBES | NO_ACKS | REPEATS,
+					.exam = {FOUND}};
+	const struct verdict_traffic poll = {.tally[DP_TALLY_ASKED] = 1},
+				     reply = {.sign[DP_SIGN_REPLY] = 1,
+					      .tally[DP_TALLY_SERVED] = 1,
+					      .tally[DP_TALLY_LATE] = 1};
+
+	(void)state;
+	begin(0);
+	for (unsigned ms = 0; ms < 8000; ms += 2 * STEP_MS) {
+		serve(0);
+		serve(0);
+		verdict_port_observe(&port, &poll, now_ms);
+	}
+	for (unsigned ms = 0; ms < 8000 && !port.fault; ms += STEP_MS) {
+		step(&only_syns, true);
+		if (ms % 500 == 0)
+			verdict_port_observe(&port, &reply, now_ms);
+	}
+	assert_int_equal(port.fault, FAULT_BLOCKED);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -332,6 +356,7 @@ int main(void)
 		cmocka_unit_test(test_one_burst_of_clients_does_not_set_the_expected_rate),
 		cmocka_unit_test(
 			test_a_comparison_is_not_prolonged_for_flows_that_reach_no_candidate),
+		cmocka_unit_test(test_late_polls_do_not_hide_that_only_syns_pass),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
