@@ -19,7 +19,8 @@
 #define SIBLING_SHARE_CLEAN 0.9f /* of the expected share; siblings that serve less may get junk */
 #define STANDBY_BELOW                                                                              \
 	0.6f /* of the expected share; a port that serves more is better than a maintenance page */
-#define SHARE_TYPICAL 0.9f /* stands for the past of a port that has none */
+#define SHARE_TYPICAL 0.9f   /* stands for the past of a port that has none */
+#define LEGACY_TYPICAL 0.75f /* of a failed sibling's share; long polls make short samples vary */
 /* The less the port's own past says, the more evidence the siblings must give. */
 #define EVIDENCE_WITH_LOSS 6.0f
 #define EVIDENCE_WITHOUT_LOSS 10.0f
@@ -232,14 +233,21 @@ bool verdict_is_below_past(const struct verdict_port *p)
 	return s->is_lasting && verdict_share_is_proven(s, !p->sibling.count);
 }
 
+/* The share that a working backend would serve of the port's flows. */
+static float typical_share(const struct verdict_port *p)
+{
+	if (p->share.has_fallen)
+		return p->share.expected;
+	return p->sibling.legacy ? LEGACY_TYPICAL * p->sibling.legacy : SHARE_TYPICAL;
+}
+
 bool verdict_is_below_siblings(const struct verdict_port *p)
 {
 	const struct verdict_share *s = &p->share;
 	bool is_diluted = sibling_share(p) < SIBLING_SHARE_MIN;
 	bool may_be_junk = (p->is_pinned && !s->is_witnessed) || (s->served && !s->is_loss);
 	/* A sibling with few flows understates its share. */
-	float clean_share = (s->has_fallen ? s->expected : SHARE_TYPICAL) *
-			    MIN(SIBLING_SHARE_CLEAN, s->asked / (s->asked + 4));
+	float clean_share = typical_share(p) * MIN(SIBLING_SHARE_CLEAN, s->asked / (s->asked + 4));
 	float evidence;
 
 	if (!s->shortfall || !is_comparable(p) ||

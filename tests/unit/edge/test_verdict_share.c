@@ -366,6 +366,23 @@ static void test_a_standby_that_still_hangs_delays_no_second_failover(void **sta
 	}
 }
 
+static void test_clients_with_long_polls_leave_a_lossy_heir(void **state)
+{
+	const struct scene s = {REAL(20, 8), {CLIENTS(10, 8), .bytes = BYTES, .delay_ms = 15000}};
+	struct counts c;
+
+	(void)state;
+	for (long seed = 0; seed < 2 * seeds(); seed++) {
+		world_begin(seed % 2 ? "NSf" : "NFg", false, seed);
+		(void)world_run(10, s.real, s.other);
+		world_set_loss(0.8);
+		(void)world_run(10, s.real, s.other);
+		c = world_run(10, s.real, s.other);
+		if (10 * c.lost > c.asked)
+			fail_msg("seed %ld: %u of %u flows are lost", seed, c.lost, c.asked);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -389,6 +406,7 @@ int main(void)
 		cmocka_unit_test(test_the_only_backend_is_reported_and_stays_in_use),
 		cmocka_unit_test(
 			test_a_repaired_standby_takes_over_from_a_primary_that_still_fails),
+		cmocka_unit_test(test_clients_with_long_polls_leave_a_lossy_heir),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
