@@ -9,6 +9,9 @@
 #define PERIOD_MIN_MS 60000u
 #define PERIOD_MAX_MS (24ul * 3600 * 1000)
 #define COMPARISON_MAX_MS 24000u /* while a candidate has had no flows and none serves */
+/* An idle candidate needs a few flows a second to be compared, and so does the backend itself. */
+#define CANDIDATE_FLOWS_PER_S 4
+#define YIELD_MIN_PCT 2
 #define FUTILE_FLOWS 50
 #define FAILED_FLOWS 4u
 /* With a fault, the period is the fault's age. It bounds how long a repaired candidate stays unused. */
@@ -25,6 +28,7 @@
 #define EVIDENCE_WITH_LOSS 6.0f
 #define EVIDENCE_WITHOUT_LOSS 10.0f
 #define EVIDENCE_OF_MANY 20.0f /* after such a fall, one sibling that serves all flows suffices */
+#define STANDBY_LOSS_EVIDENCE 3.0f /* a maintenance page would confirm any chance loss */
 
 void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct model_comparison *c,
 			  struct verdict_relation relation)
@@ -42,6 +46,8 @@ void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct 
 	if (c->is_faulty || relation.is_unused)
 		return;
 	s->is_serving |= c->serving_ports >> port_idx & 1;
+	s->has_serving_peer |=
+		relation.is_near && !relation.is_standby && (c->serving_ports >> port_idx & 1);
 	s->has_served |= c->prompt_ports >> port_idx & 1;
 	s->count++;
 	s->share_count += share >= 0;
@@ -193,6 +199,8 @@ void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 		c->end_ms = MIN(MAX(c->end_ms, now_ms + COMPARISON_MS / 2),
 				c->began_ms + COMPARISON_MAX_MS);
 	c->shortfall_ms = now_ms;
+	if (!verdict_wants_candidate(p, now_ms))
+		c->yield_pct = verdict_yield_pct(verdict_history_flows_per_s(p->history, now_ms));
 	c->is_yielding |= is_comparable(p) && (has_lost_clients(p) || !p->sibling.has_standby);
 	/* Pinned clients that have gone to the candidate cannot show that the shortfall lasts. */
 	p->share.is_lasting |=
@@ -209,6 +217,21 @@ bool verdict_is_compared(const struct verdict_port *p, uint64_t now_ms)
 bool verdict_wants_candidate(const struct verdict_port *p, uint64_t now_ms)
 {
 	return verdict_is_compared(p, now_ms) && p->comparison.is_yielding && !p->share.is_slow;
+}
+
+uint8_t verdict_yield_pct(float flows_per_s)
+{
+	float pct = 100 * CANDIDATE_FLOWS_PER_S / MAX(flows_per_s, 1);
+
+	return (uint8_t)MIN(MAX(pct, YIELD_MIN_PCT), VERDICT_YIELD_MAX_PCT);
+}
+
+/* A tier yields only if all its backends are in doubt. */
+float verdict_yielded_share(const struct verdict_port *p, uint64_t now_ms)
+{
+	if (!verdict_wants_candidate(p, now_ms) || !p->sibling.count || p->sibling.has_serving_peer)
+		return 0;
+	return (float)p->comparison.yield_pct / 100;
 }
 
 /* Where no backend has ever replied, only the way in which connections end tells a fault from a one-way service. */
@@ -231,6 +254,15 @@ bool verdict_is_below_past(const struct verdict_port *p)
 	if (s->has_brief_past && !s->is_inherited && p->sibling.is_serving && !has_example)
 		return false;
 	return s->is_lasting && verdict_share_is_proven(s, !p->sibling.count);
+}
+
+static bool counts_standby(const struct verdict_port *p)
+{
+	const struct verdict_share *s = &p->share;
+	bool may_be_chance = s->has_fallen && s->served && !p->sibling.has_failed &&
+			     !s->is_inherited && s->loss_evidence < STANDBY_LOSS_EVIDENCE;
+
+	return has_lost_clients(p) && !may_be_chance;
 }
 
 /* The share that a working backend would serve of the port's flows. */
@@ -259,7 +291,7 @@ bool verdict_is_below_siblings(const struct verdict_port *p)
 	/* Pinned junk reaches no sibling, so it must have gone on while the siblings served. */
 	if (p->is_pinned && !s->is_witnessed && p->history->asked_ms <= p->comparison.idle_ms)
 		return false;
-	if ((has_lost_clients(p) ? p->sibling.share_max : p->sibling.peer_share_max) <=
+	if ((counts_standby(p) ? p->sibling.share_max : p->sibling.peer_share_max) <=
 	    (may_be_junk ? clean_share : 0))
 		return false;
 	return s->is_lasting &&

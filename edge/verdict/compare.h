@@ -14,6 +14,8 @@
 
 #include "edge/verdict/port.h"
 
+#define VERDICT_YIELD_MAX_PCT 50
+
 struct verdict_relation {
 	bool is_near;	 /* in the same region */
 	bool is_standby; /* it may be another application, such as a page that answers everything */
@@ -28,6 +30,10 @@ void verdict_compare(struct verdict_port *p, uint64_t now_ms);
 bool verdict_is_compared(const struct verdict_port *p, uint64_t now_ms);
 /* Should an idle standby or region get a few flows now? */
 bool verdict_wants_candidate(const struct verdict_port *p, uint64_t now_ms);
+/* How many of its flows a backend then yields. */
+uint8_t verdict_yield_pct(float flows_per_s);
+/* An estimate of the share of the port's flows that a candidate gets now. */
+float verdict_yielded_share(const struct verdict_port *p, uint64_t now_ms);
 
 bool verdict_is_below_past(const struct verdict_port *p);
 bool verdict_is_below_siblings(const struct verdict_port *p);

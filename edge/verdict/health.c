@@ -5,11 +5,6 @@
 
 #include "edge/verdict/compare.h"
 
-/* An idle candidate needs a few flows a second to be compared, and so does the backend itself. */
-#define CANDIDATE_FLOWS_PER_S 4
-#define YIELD_MIN_PCT 2
-#define YIELD_MAX_PCT 50
-
 static struct verdict failing(enum fault fault)
 {
 	return (struct verdict){
@@ -33,12 +28,11 @@ static bool is_within_limit(const struct verdict_facts *f, uint32_t default_pct)
 
 static uint8_t yield_pct(const struct verdict_facts *f)
 {
-	float pct = 100 * CANDIDATE_FLOWS_PER_S / MAX(f->flows_per_s, 1);
-
 	if (!f->wants_candidate || !f->siblings.count || !is_within_limit(f, 100))
 		return 0;
 	/* The backend's own rate falls while it yields, so the first value stands. */
-	return (uint8_t)MIN(f->yield_pct ?: MAX(pct, YIELD_MIN_PCT), YIELD_MAX_PCT);
+	return f->yield_pct ? MIN(f->yield_pct, VERDICT_YIELD_MAX_PCT)
+			    : verdict_yield_pct(f->flows_per_s);
 }
 
 static enum verdict_stay stay_of(const struct verdict_facts *f, uint64_t now_ms)

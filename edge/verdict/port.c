@@ -243,6 +243,7 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 			   .import_served = (uint16_t)tally[DP_TALLY_IMPORT_SERVED]},
 		.is_usual = is_usual_request(p, t),
 		.is_yielding = verdict_wants_candidate(p, now_ms) && !p->share.is_loss && !p->fault,
+		.yielded = verdict_yielded_share(p, now_ms),
 		.clients = t->clients};
 
 	p->past.greets |= t->sign[DP_SIGN_GREETED] && !tally[DP_TALLY_LATE];

@@ -90,12 +90,13 @@ struct verdict_port {
 		bool has_received, has_read_promptly, has_read_in_batches;
 	} past;
 	struct verdict_sibling {
-		bool is_serving;      /* this port, at present */
-		bool has_failed;      /* a sibling that served promptly has a fault now */
-		bool has_standby;     /* among the usable ones */
-		bool has_served;      /* one of those has ever served promptly */
-		uint32_t count;	      /* of usable siblings */
-		uint32_t share_count; /* those that get comparable flows */
+		bool is_serving;       /* this port, at present */
+		bool has_serving_peer; /* in this region, and no standby */
+		bool has_failed;       /* a sibling that served promptly has a fault now */
+		bool has_standby;      /* among the usable ones */
+		bool has_served;       /* one of those has ever served promptly */
+		uint32_t count;	       /* of usable siblings */
+		uint32_t share_count;  /* those that get comparable flows */
 		float share_sum, share_max;
 		float peer_share_max; /* of those that are no standby */
 		float legacy; /* the former share of a sibling that has just failed; 0 = none */
@@ -108,6 +109,7 @@ struct verdict_port {
 		uint64_t idle_ms;      /* when last no sibling was serving */
 		uint64_t alike_ms; /* when all siblings last did no better than the faulty port */
 		bool is_yielding;  /* it has asked for a candidate */
+		uint8_t yield_pct; /* of its flows */
 		uint32_t alike_count; /* their number */
 	} comparison;
 	struct verdict_silence {

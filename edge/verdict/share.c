@@ -38,6 +38,7 @@
 #define HEIR_EVIDENCE 7.5f /* siblings often fail together */
 #define OTHERS_EVIDENCE 4  /* more than one */
 #define RETRY_EVIDENCE 2   /* one */
+#define LOSS_EVIDENCE 2	   /* two standard deviations in the number of served flows */
 
 /* ---- counting */
 
@@ -113,6 +114,7 @@ void verdict_history_add(struct verdict_history *h, const struct verdict_flows *
 	add(&s->counts, &f->counts, 1);
 	s->witnesses += f->witnesses;
 	s->usual += f->is_usual ? f->witnesses : 0;
+	s->yielded = MAX(s->yielded, f->yielded);
 	s->is_yielding |= f->is_yielding;
 	note_times(h, &f->counts, now_ms);
 	if (!f->clients.served)
@@ -157,6 +159,7 @@ float verdict_share_evidence(const struct verdict_share *s, float expected)
 bool verdict_share_is_proven(const struct verdict_share *s, bool is_alone)
 {
 	return s->is_loss && s->is_witnessed &&
+	       (!s->served || s->is_inherited || s->loss_evidence >= LOSS_EVIDENCE) &&
 	       (s->served <= FAR_BELOW * s->expected * s->asked ||
 		(is_alone && s->is_clear_loss)) &&
 	       s->evidence >= (s->is_inherited ? HEIR_EVIDENCE : PROOF_EVIDENCE);
@@ -165,10 +168,11 @@ bool verdict_share_is_proven(const struct verdict_share *s, bool is_alone)
 /* The newest spans, and everything before them. */
 struct window {
 	struct verdict_counts counts, before;
-	float waiting;	 /* flows that are not due yet; `counts` leaves them out */
-	float witnessed; /* flows that are known to be usual requests */
-	bool is_ongoing; /* the newest span is short */
-	bool is_mixed;	 /* a flow was served before the last short span */
+	float waiting;	    /* flows that are not due yet; `counts` leaves them out */
+	float witnessed;    /* flows that are known to be usual requests */
+	bool is_ongoing;    /* the newest span is short */
+	bool is_mixed;	    /* a flow was served before the last short span */
+	float kept_seconds; /* each weighted by the share of flows that the port has kept */
 	size_t span_count;
 	float spans, spans_before;	       /* as a measure of time with traffic */
 	unsigned short_spans, witnessed_spans; /* of those that are due */
@@ -201,6 +205,7 @@ static void widen(struct window *w, const struct verdict_span *s, uint64_t now_m
 	if (now_ms - s->at_ms < DUE_MS)
 		c.asked = MIN(c.asked, c.served);
 	kept = c.asked > 0 ? kept_share(s) : 0;
+	w->kept_seconds += c.asked > 0 ? c.seconds * (1 - s->yielded) : 0;
 	c.seconds *= kept;
 	add(&w->counts, &c, 1);
 	w->waiting += s->counts.asked - c.asked;
@@ -254,15 +259,29 @@ static bool may_have_polls(const struct window *w)
 	return 10 * prompt >= w->before.served && prompt < SHARE_NEVER * w->before.asked;
 }
 
+/* A brief past may be one burst, so it predicts at most twice its own flows. */
+static float served_at_former_rate(const struct window *w, float seconds)
+{
+	return w->before.served / fmaxf(MAX(w->before.seconds, 1), seconds / 2) * seconds;
+}
+
 /* How many flows the port would have served in the window at its former rate. Pauses lower that rate only for a port that
- * still serves, so that a mute one is found soon even if it has had few clients. A brief past may be one burst, so it predicts at most
- * twice its own flows. */
+ * still serves, so that a mute one is found soon even if it has had few clients. */
 static float served_before(const struct window *w)
 {
 	if (w->counts.served)
-		return w->before.served / fmaxf(MAX(w->before.seconds, 1), w->counts.seconds / 2) *
-		       w->counts.seconds;
+		return served_at_former_rate(w, w->counts.seconds);
 	return w->before.served / MAX(w->spans_before, 1) * w->spans;
+}
+
+/* Clients come at random, so this is the logarithm of the likelihood ratio of two Poisson distributions. */
+static float loss_evidence(const struct window *w)
+{
+	float served = w->counts.served, usual = served_at_former_rate(w, w->kept_seconds);
+
+	if (served >= usual)
+		return 0;
+	return usual - served + (served > 0 ? served * logf(served / usual) : 0);
 }
 
 static struct verdict_share describe(const struct window *w, float expected, uint64_t now_ms)
@@ -321,6 +340,7 @@ static struct verdict_share describe_fall(const struct verdict_history *h, const
 	s.is_loss = s.evidence >= DOUBT_EVIDENCE;
 	if (!s.is_loss)
 		s = describe(w, expected, now_ms);
+	s.loss_evidence = loss_evidence(w);
 	s.is_clear_loss = s.evidence >= CLEAR_EVIDENCE && expected >= SHARE_CLEAN &&
 			  !w->counts.late && s.served < BELOW * fminf(served_before(w), s.asked);
 	/* A share that was low already stays low, so that the siblings can judge it. */

@@ -32,7 +32,8 @@ struct verdict_flows {
 	struct verdict_counts counts;
 	float witnesses;  /* flows from clients that are usually served */
 	bool is_usual;	  /* the latest request looked like the served ones */
-	bool is_yielding; /* the port may have yielded some of its flows */
+	float yielded;	  /* the estimated share of its flows that a candidate has got */
+	bool is_yielding; /* it may have yielded flows, and has shown no loss yet */
 	/* Hashes of clients, 0 = none. */
 	struct verdict_clients {
 		uint16_t asked, served; /* of a new flow */
@@ -45,6 +46,7 @@ struct verdict_history {
 		uint64_t at_ms;
 		struct verdict_counts counts;
 		float witnesses, usual; /* flows; each is a part of the one before */
+		float yielded;
 		bool is_yielding;
 	} span[VERDICT_SPANS]; /* newest first; a time without flows has none */
 	size_t span_count;
@@ -74,8 +76,9 @@ enum verdict_shortfall {
 struct verdict_share {
 	enum verdict_shortfall shortfall;
 	float asked, served;
-	float expected; /* share, by the past */
-	float evidence; /* against that */
+	float expected;	     /* share, by the past */
+	float evidence;	     /* against that */
+	float loss_evidence; /* that fewer flows are served than before, however many have come */
 	uint64_t since_ms;
 	bool is_pending;     /* the result can change without further traffic */
 	bool is_lasting;     /* it is no short pause or single burst, and it is not over */

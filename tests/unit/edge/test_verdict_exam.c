@@ -19,6 +19,7 @@ static void test_a_partial_shortfall_does_not_hide_where_replies_stop(void **sta
 					     .served = 2,
 					     .expected = 0.6f,
 					     .evidence = 20,
+					     .loss_evidence = 10,
 					     .is_lasting = true,
 					     .is_loss = true,
 					     .is_witnessed = true};
@@ -66,6 +67,7 @@ static void begin_shortfall(unsigned traits)
 					    .served = 3,
 					    .expected = 0.7f,
 					    .evidence = 20,
+					    .loss_evidence = 10,
 					    .is_lasting = true,
 					    .is_loss = true,
 					    .is_witnessed = true};

@@ -383,6 +383,32 @@ static void test_clients_with_long_polls_leave_a_lossy_heir(void **state)
 	}
 }
 
+static void test_chance_and_yielded_flows_rarely_make_added_flows_look_like_a_loss(void **state)
+{
+	static const struct {
+		const char *layout;
+		struct stream other;
+		unsigned faults_max; /* of 100 runs */
+	} rows[] = {
+		{"nm", {CLIENTS(6, 8), JUNK}, 10},
+		{"nm", {CLIENTS(3, 8), .bytes = BYTES, .delay_ms = 15000}, 2},
+		{"nf", {CLIENTS(3, 8), .bytes = BYTES, .delay_ms = 15000}, 1},
+	};
+	const struct stream real = {CLIENTS(6, 8), .bytes = BYTES};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(rows); i++) {
+		unsigned faults = 0;
+
+		for (long seed = 0; seed < 100; seed++) {
+			world_begin(rows[i].layout, false, seed);
+			(void)world_run(8, real, none);
+			faults += world_run(20, real, rows[i].other).faults;
+		}
+		assert_in_range(faults, 0, rows[i].faults_max);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -407,6 +433,8 @@ int main(void)
 		cmocka_unit_test(
 			test_a_repaired_standby_takes_over_from_a_primary_that_still_fails),
 		cmocka_unit_test(test_clients_with_long_polls_leave_a_lossy_heir),
+		cmocka_unit_test(
+			test_chance_and_yielded_flows_rarely_make_added_flows_look_like_a_loss),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
