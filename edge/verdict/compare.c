@@ -29,6 +29,7 @@
 #define EVIDENCE_WITHOUT_LOSS 10.0f
 #define EVIDENCE_OF_MANY 20.0f /* after such a fall, one sibling that serves all flows suffices */
 #define STANDBY_LOSS_EVIDENCE 3.0f /* a maintenance page would confirm any chance loss */
+#define STUCK_LOSS_EVIDENCE 5.0f   /* no sibling confirms this loss */
 
 void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct model_comparison *c,
 			  struct verdict_relation relation)
@@ -241,6 +242,15 @@ static bool fails_every_flow(const struct verdict_port *p)
 	       !has_untried_sibling(p);
 }
 
+/* A candidate without a past does not notice that it shares a moderate loss, so it passes no flows on to the next one. */
+static bool is_comparison_stuck(const struct verdict_port *p)
+{
+	const struct verdict_comparison *c = &p->comparison;
+
+	return c->is_yielding && p->history->asked_ms < c->end_ms && p->sibling.share_count &&
+	       has_untried_sibling(p) && p->share.loss_evidence >= STUCK_LOSS_EVIDENCE;
+}
+
 bool verdict_is_below_past(const struct verdict_port *p)
 {
 	const struct verdict_share *s = &p->share;
@@ -253,7 +263,8 @@ bool verdict_is_below_past(const struct verdict_port *p)
 		return s->is_lasting && fails_every_flow(p);
 	if (s->has_brief_past && !s->is_inherited && p->sibling.is_serving && !has_example)
 		return false;
-	return s->is_lasting && verdict_share_is_proven(s, !p->sibling.count);
+	return s->is_lasting &&
+	       verdict_share_is_proven(s, !p->sibling.count || is_comparison_stuck(p));
 }
 
 static bool counts_standby(const struct verdict_port *p)

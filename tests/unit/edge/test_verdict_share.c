@@ -99,6 +99,8 @@ static void test_clients_leave_a_backend_that_has_no_past(void **state)
 		{{"one pinned client", REAL(10, 1), .loss = 1, .is_pinned = true}, "NSf"},
 		{{"one pinned client", REAL(20, 1), .loss = 0.8, .is_pinned = true}, "NNf"},
 		{{"80 % of a crowd are lost", REAL(30, CROWD), .loss = 0.8}, "NSf"},
+		{{"half are lost", REAL(20, 8), .loss = 0.5}, "NSf"},
+		{{"half of a crowd are lost", REAL(100, CROWD), .loss = 0.5}, "NFg"},
 		{{"lossy from the start", REAL(30, CROWD), .loss = 0.8, .is_fresh = true}, "Nn"},
 		{{"half is junk", REAL(12, 8), {STRANGERS(12, 20), JUNK}, .loss = 1}, "NSf"},
 	};
