@@ -273,7 +273,7 @@ static bool serves_again(const struct verdict_port *p)
 
 	if (p->proof.share)
 		return s->is_restored;
-	if (p->sibling.is_serving && p->sibling.share_count)
+	if (p->sibling.is_serving && p->sibling.share_count && !p->proof.is_weak)
 		return s->served >= 2 && !s->shortfall;
 	return s->served > 0;
 }
@@ -470,7 +470,11 @@ void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, 
 					       .share = s->served / s->asked,
 					       .expected = s->expected,
 					       .is_by_past = verdict_is_below_past(p),
+					       .is_weak = !s->served && p->sibling.has_standby &&
+							  !p->sibling.peer_share_max,
 					       .waiting = may_be_slow ? s->asked - s->served : 0};
+	if (found.is_shortfall && s->is_witnessed)
+		p->proof.is_weak = false;
 	if (!p->fault)
 		begin_fault(p, now_ms);
 	else if (found.is_shortfall)
@@ -481,7 +485,9 @@ void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, 
 	if (!found.needs_clients) {
 		p->trial_ms = 0;
 	} else if (now_ms >= p->trial_ms) {
-		p->trial_wait_ms = MIN(MAX(2 * p->trial_wait_ms, TRIAL_MIN_MS), TRIAL_MAX_MS);
+		uint32_t max_ms = p->proof.is_weak ? TRIAL_MIN_MS : TRIAL_MAX_MS;
+
+		p->trial_wait_ms = MIN(MAX(2 * p->trial_wait_ms, TRIAL_MIN_MS), max_ms);
 		p->trial_ms = now_ms + p->trial_wait_ms;
 	}
 }

@@ -411,6 +411,24 @@ static void test_chance_and_yielded_flows_rarely_make_added_flows_look_like_a_lo
 	}
 }
 
+static void test_clients_soon_return_from_a_maintenance_page_although_junk_goes_on(void **state)
+{
+	const struct scene s = {REAL(6, 8), {STRANGERS(20, 20), JUNK}};
+	const long runs = 5 * seeds();
+	long seconds = 0;
+
+	(void)state;
+	for (long seed = 0; seed < runs; seed++) {
+		begin(&s, "nm", seed);
+		/* The primary cannot tell this from a hang that only new clients meet. */
+		(void)world_run(20, none, s.other);
+		for (int i = 0; i < 300 && world.app->verdict.fault; i++, seconds++)
+			(void)world_run(1, s.real, s.other);
+		assert_int_equal(world_run(30, s.real, s.other).faults, 0);
+	}
+	assert_in_range(seconds / runs, 0, 45);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -437,6 +455,8 @@ int main(void)
 		cmocka_unit_test(test_clients_with_long_polls_leave_a_lossy_heir),
 		cmocka_unit_test(
 			test_chance_and_yielded_flows_rarely_make_added_flows_look_like_a_loss),
+		cmocka_unit_test(
+			test_clients_soon_return_from_a_maintenance_page_although_junk_goes_on),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
