@@ -394,6 +394,15 @@ static void test_report_when_tunnels_were_silent_briefly_then_none_is_listed(voi
 	sim_free(s);
 }
 
+static void
+test_report_when_a_cut_flaps_in_a_larger_mesh_then_no_single_link_is_blamed(void **state)
+{
+	(void)state;
+	assert_int_equal(setenv("NODES", "100", 1), 0);
+	run_cut(1, false, FLAPPING);
+	assert_int_equal(unsetenv("NODES"), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -405,6 +414,8 @@ int main(void)
 		cmocka_unit_test(test_votes_when_a_deaf_region_casts_them_then_direct_contact_wins),
 		cmocka_unit_test(test_votes_when_two_deaf_regions_agree_then_direct_contact_wins),
 		cmocka_unit_test(test_report_when_tunnels_were_silent_briefly_then_none_is_listed),
+		cmocka_unit_test(
+			test_report_when_a_cut_flaps_in_a_larger_mesh_then_no_single_link_is_blamed),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -588,6 +588,9 @@ void suspect_on_path(struct gossip_core *c, struct member *m, const struct gossi
 		(path->is_late && !m->path.is_late) || (path->is_silent && !m->path.is_silent);
 
 	m->path = *path;
+	/* In a large mesh, the regular look at the member could miss a brief repair. */
+	if (!path->is_silent)
+		m->reach.data_bad_ms = 0;
 	if (is_worse && m->verify_ms)
 		c->detector->scan_next_ms = c->now_ms;
 	if (is_worse && m->state <= GOSSIP_HEADLESS)
