@@ -111,6 +111,7 @@ DP_ASSERT_SIZE(struct dp_svc, 64);
 #define DP_SVC_UDP_STAY 64u /* udp_suspect=stay: UDP flows are looked for on suspect nodes, too */
 #define DP_SVC_FAIL_RESET 256u /* on_failure=reset: a failing backend's connections are reset */
 #define DP_SVC_REJECT 512u     /* reject=on and no backend is usable: new flows are refused */
+#define DP_SVC_DISTANT 1024u   /* dp_distant has flows of it */
 #define DP_SVC_LOAD 32768u     /* workers count dp_pulse.requests */
 
 enum dp_hash_policy {
@@ -140,6 +141,14 @@ struct dp_row {
 	__u32 ever; /* likewise the nodes that the owner may relay to: earlier owners, and siblings of a full one */
 };
 DP_ASSERT_SIZE(struct dp_row, 16);
+
+/* ---- dp_distant (HASH): a flow that an earlier owner in another region has listed -> dp_former_bits() of that node. Writer edged. */
+#define DP_DISTANT_MAX 65536u
+struct dp_distant_key {
+	__u32 svc_idx;
+	__u32 hash; /* dp_flow_hash() */
+};
+DP_ASSERT_SIZE(struct dp_distant_key, 8);
 
 /* ---- dp_workers (HASH): service index -> the other nodes that have a backend of it on record,
  * whatever its health. A search asks them in the order of their bits. A suspect node is asked only

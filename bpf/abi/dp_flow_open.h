@@ -9,6 +9,12 @@
 #define DP_OPEN_UDP_S 30
 #define DP_OPEN_UNASSURED_S 5 /* a TCP handshake, or one UDP request with its reply */
 
+/* How long a silent UDP flow keeps its backend. udp_idle_s is the service's policy, or 0. */
+DP_HASH_INLINE __u32 dp_udp_idle_max_s(int is_assured, __u32 udp_idle_s)
+{
+	return is_assured ? udp_idle_s ?: DP_IDLE_UDP_S : DP_IDLE_UDP_NEW_S;
+}
+
 /* idle_s is the service's policy for the flow's protocol, or 0. */
 DP_HASH_INLINE int dp_flow_is_open(int is_tcp, __u32 state, int is_assured, __s32 silent_s,
 				   __u32 idle_s)

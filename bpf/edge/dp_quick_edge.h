@@ -107,7 +107,8 @@ static __always_inline enum dp_step dp_quick_choose(struct xdp_md *ctx, const st
 	}
 	svc = dp_svc_get(c->svc_idx);
 	/* hash=packet draws lots: who goes on to the full path would draw again. */
-	if (DP_RARE(!svc || (svc->flags & DP_SVC_GATE) || svc->hash == DP_HASH_PACKET))
+	if (DP_RARE(!svc || (svc->flags & (DP_SVC_GATE | DP_SVC_DISTANT)) ||
+		    svc->hash == DP_HASH_PACKET))
 		return DP_GO;
 	if (DP_RARE(svc->flags & DP_SVC_QUIC))
 		backend_idx = dp_quick_quic(ctx, p->family, c->svc_idx);

@@ -174,6 +174,16 @@ static __always_inline __u32 dp_packet_hash(const struct dp_pkt *p, const struct
 				   p->dport_be, p->l4_proto);
 }
 
+/* The former owners in other regions that have this very flow. The rows no longer name them. */
+static __always_inline __u32 dp_distant_owners(const struct dp_svc *svc, __u32 svc_idx, __u32 hash)
+{
+	struct dp_distant_key key = {svc_idx, hash};
+	__u32 *nodes =
+		DP_RARE(svc->flags & DP_SVC_DISTANT) ? bpf_map_lookup_elem(&dp_distant, &key) : 0;
+
+	return nodes ? *nodes : 0;
+}
+
 /* By the packet's own addresses and ports, as they stand. */
 static __always_inline enum dp_reason dp_pick(const struct dp_pkt *p, const struct dp_svc *svc,
 					      const struct dp_self *self, struct dp_choice *c)
@@ -184,6 +194,8 @@ static __always_inline enum dp_reason dp_pick(const struct dp_pkt *p, const stru
 
 	if (!dp_is_ambiguous(p, svc))
 		c->prev_idx &= ~DP_PREV_MORE;
+	else if (dp_distant_owners(svc, c->svc_idx, hash))
+		c->prev_idx |= DP_PREV_MORE;
 	return reason;
 }
 

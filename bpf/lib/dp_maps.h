@@ -46,6 +46,9 @@ DP_MMAP_ARRAY(dp_svc, struct dp_svc, 4096);
 /* row -> (owner, previous owner): the Maglev tables of all services. Writer edged; readers XDP and TC. */
 DP_MMAP_ARRAY(dp_rows, struct dp_row, 1 << 20);
 
+/* Readers XDP and TC. Full: the rows keep their earlier owners. */
+DP_SPARSE_MAP(dp_distant, struct dp_distant_key, __u32, DP_DISTANT_MAX);
+
 /* backend -> (state, node, token) in one word. Writer edged; readers XDP and TC. */
 DP_MMAP_ARRAY(dp_backend, __u64, 16384);
 

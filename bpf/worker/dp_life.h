@@ -17,11 +17,8 @@
 static __always_inline __u32 dp_idle_max_s(const struct dp_svc *svc, __u32 l4_proto, __u32 state,
 					   __u32 is_assured)
 {
-	if (l4_proto != IPPROTO_TCP) {
-		if (!is_assured)
-			return DP_IDLE_UDP_NEW_S;
-		return svc && svc->udp_idle_s ? svc->udp_idle_s : DP_IDLE_UDP_S;
-	}
+	if (l4_proto != IPPROTO_TCP)
+		return dp_udp_idle_max_s(is_assured, svc ? svc->udp_idle_s : 0);
 	if (state & DP_FLOW_CLOSING)
 		return DP_IDLE_TCP_CLOSING_S;
 	if (!is_assured)

@@ -121,7 +121,7 @@ __noinline __u32 dp_search_formers(__u32 except_idx)
 	struct dp_choice owner;
 	struct dp_row *row;
 	__u64 table;
-	__u32 at;
+	__u32 hash;
 
 	svc = w ? dp_svc_get(w->choice.svc_idx) : 0;
 	if (!svc || !self)
@@ -129,12 +129,13 @@ __noinline __u32 dp_search_formers(__u32 except_idx)
 	table = *(volatile __u64 *)&svc->table;
 	if (!(table & DP_TABLE_VALID))
 		return 0;
-	at = dp_packet_hash(&w->pkt, svc, self);
-	at = DP_TABLE_OFFSET(table) + dp_row_pick(at, dp_class_rows(DP_TABLE_CLASS(table)));
-	row = dp_row_get(at);
+	hash = dp_packet_hash(&w->pkt, svc, self);
+	row = dp_row_get(DP_TABLE_OFFSET(table) +
+			 dp_row_pick(hash, dp_class_rows(DP_TABLE_CLASS(table))));
 	if (!row)
 		return 0;
-	return row->formers | (dp_backend_usable(row->owner, &owner) ? 0 : row->ever) |
+	return row->formers | dp_distant_owners(svc, w->choice.svc_idx, hash) |
+	       (dp_backend_usable(row->owner, &owner) ? 0 : row->ever) |
 	       dp_search_backend_bits(row->prev, except_idx) |
 	       dp_search_backend_bits(row->owner, except_idx);
 }

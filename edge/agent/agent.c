@@ -227,7 +227,8 @@ static void on_health_timer(uv_timer_t *t)
 		agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
 	agent_health_tick(a);
 	agent_linger_tick(a);
-	agent_vacancy_tick(a);
+	agent_distant_tick(a);
+	agent_census_tick(a);
 }
 
 /* ---- open and close */

@@ -54,7 +54,8 @@
 	X(transit, "dp_transit") \
 	X(sender, "dp_sender") \
 	X(cgroup, "dp_cgroup") \
-	X(multihomed, "dp_multihomed")
+	X(multihomed, "dp_multihomed") \
+	X(distant, "dp_distant")
 
 struct dp_fds {
 #define DP_MAP_FIELD(field, name) int field;

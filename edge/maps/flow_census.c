@@ -10,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "edge/base/array.h"
 #include "edge/maps/socket_probe.h"
 
 #define BATCH                                                                                      \
@@ -74,12 +75,33 @@ static void count_tcp(struct walk *w, const struct dp_flow_rev_key *k, const str
 	w->absent[r->slot] += state == SOCKET_ABSENT && silent_s >= PROBE_AFTER_S;
 }
 
-/* As dp_idle_max_s() in the programs. */
-static bool is_udp_kept(const struct census_backend *b, int32_t silent_s, bool is_assured)
+static void list_flow(struct census_list *l, const struct dp_flow_rev_key *k,
+		      const struct dp_flow_rev *r, bool is_by_source)
 {
-	uint32_t idle_s = is_assured ? b->udp_idle_s ?: DP_IDLE_UDP_S : DP_IDLE_UDP_NEW_S;
+	struct ip_addr vip;
 
-	return silent_s <= (int32_t)idle_s;
+	if (!l->is_wanted || l->is_partial)
+		return;
+	l->is_partial = l->count == CENSUS_FLOWS_MAX || !ARRAY_GROW(&l->flow, l->count, &l->room);
+	if (l->is_partial)
+		return;
+	memcpy(vip.b, r->vip, sizeof(vip.b));
+	l->flow[l->count++] = (struct census_flow){
+		.slot = r->slot,
+		.hash = (uint32_t)dp_flow_hash(l->seed,
+					       is_by_source ? DP_HASH_SOURCE : DP_HASH_5TUPLE,
+					       ip_is_v4(&vip) ? 4 : 6, k->client, r->vip,
+					       r->cport_be, r->vport_be, k->l4_proto),
+		.region = l->region[r->edge_idx % DP_NODE_MAX]};
+}
+
+static int by_slot_and_hash(const void *x, const void *y)
+{
+	const struct census_flow *a = x, *b = y;
+
+	if (a->slot != b->slot)
+		return a->slot < b->slot ? -1 : 1;
+	return (a->hash > b->hash) - (a->hash < b->hash);
 }
 
 static void count_entry(struct walk *w, const struct dp_flow_rev_key *k,
@@ -97,8 +119,9 @@ static void count_entry(struct walk *w, const struct dp_flow_rev_key *k,
 		return;
 	is_open = dp_flow_is_open(is_tcp, r->state, is_assured, silent_s,
 				  is_tcp ? b->tcp_idle_s : b->udp_idle_s);
-	if (is_open || (!is_tcp && is_udp_kept(b, silent_s, is_assured)))
-		b->entered |= w->census->edge_bits[r->edge_idx % DP_NODE_MAX] ?: UINT32_MAX;
+	if (is_tcp ? is_open && b->is_by_source
+		   : silent_s <= (int32_t)dp_udp_idle_max_s(is_assured, b->udp_idle_s))
+		list_flow(&w->census->list, k, r, b->is_by_source);
 	if (!is_open)
 		return;
 	if (is_tcp)
@@ -178,6 +201,8 @@ int flow_census_take(struct flow_census *c)
 		rc = walk_map(w, true);
 	if (!rc)
 		discount_absent(w);
+	if (c->list.count)
+		qsort(c->list.flow, c->list.count, sizeof(*c->list.flow), by_slot_and_hash);
 	if (w->probe)
 		mnl_socket_close(w->probe);
 	free(w);

@@ -17,20 +17,37 @@ struct census_backend {
 	struct ip_addr addr;
 	uint32_t token; /* 0: no backend has this slot */
 	uint32_t udp_idle_s, tcp_idle_s;
-	bool is_on_host; /* not behind a bridge: its sockets can be looked up */
-	bool is_drained; /* its sockets are looked up however many there are */
+	bool is_by_source; /* its service has hash=source */
+	bool is_on_host;   /* not behind a bridge: its sockets can be looked up */
+	bool is_drained;   /* its sockets are looked up however many there are */
 	/* Set by a walk, and worth handing to the next one: a connection of this backend had a socket on this host. */
 	bool has_sockets;
 	/* The result. */
 	uint32_t tcp, udp;
-	uint32_t
-		entered; /* the edge_bits of all flows that a search could find, or all ones for an edge without bits */
+};
+
+/* A flow to which a packet that looks like a new flow's may belong: a UDP flow, or any flow with hash=source. */
+struct census_flow {
+	uint32_t slot, hash;
+	uint32_t region; /* that of the edge by which it last entered; 0 = unknown */
+};
+#define CENSUS_FLOWS_MAX (1u << 20)
+
+struct census_list {
+	/* Set by the caller. */
+	bool is_wanted;
+	__u64 seed[2];
+	uint32_t region[DP_NODE_MAX]; /* by node index */
+	/* The result, sorted by slot and hash. The caller frees `flow`. */
+	struct census_flow *flow;
+	size_t count, room;
+	bool is_partial; /* memory or CENSUS_FLOWS_MAX did not suffice */
 };
 
 struct flow_census {
 	int rev_fd, young_fd; /* the caller's */
 	struct dp_host host;
-	uint32_t edge_bits[DP_NODE_MAX];	     /* set by the caller, by node index */
+	struct census_list list;
 	struct census_backend backend[DP_LOCAL_MAX]; /* by token slot */
 };
 

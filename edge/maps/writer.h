@@ -75,7 +75,7 @@ int mapw_set_probe(struct mapw *m, uint32_t slot, const struct dp_probe *probe);
 /* Replaces the entry of dp_workers for one service. 0 or -errno. */
 int mapw_set_workers(struct mapw *m, uint32_t svc_idx, const struct dp_workers *workers);
 /* Maps that are sets of keys. What one holds now, sorted, and how many it has room for. */
-enum mapw_set { MAPW_QUIC, MAPW_FILTER, MAPW_MULTIHOMED };
+enum mapw_set { MAPW_QUIC, MAPW_FILTER, MAPW_MULTIHOMED, MAPW_DISTANT };
 int mapw_set_read(struct mapw *m, enum mapw_set which, struct mapset *ret_have, uint32_t *ret_room,
 		  struct err *e);
 struct mapset_ops mapw_set_ops(struct mapw *m, enum mapw_set which);

@@ -68,8 +68,20 @@ static int del_multihomed(void *arg, const void *key)
 	return del(mapw_fds(arg)->multihomed, key);
 }
 
+static int put_distant(void *arg, const void *key, uint32_t value)
+{
+	return put(mapw_fds(arg)->distant, key, value);
+}
+
+static int del_distant(void *arg, const void *key)
+{
+	return del(mapw_fds(arg)->distant, key);
+}
+
 struct mapset_ops mapw_set_ops(struct mapw *m, enum mapw_set which)
 {
+	if (which == MAPW_DISTANT)
+		return (struct mapset_ops){m, "distant flows", put_distant, del_distant};
 	if (which == MAPW_MULTIHOMED)
 		return (struct mapset_ops){m, "container addresses", put_multihomed,
 					   del_multihomed};
@@ -105,6 +117,7 @@ int mapw_set_read(struct mapw *m, enum mapw_set which, struct mapset *ret_have, 
 		[MAPW_QUIC] = {mapw_fds(m)->quic, sizeof(struct dp_quic_key)},
 		[MAPW_FILTER] = {mapw_fds(m)->filter, sizeof(struct dp_filter_key)},
 		[MAPW_MULTIHOMED] = {mapw_fds(m)->multihomed, sizeof(struct dp_addr_key)},
+		[MAPW_DISTANT] = {mapw_fds(m)->distant, sizeof(struct dp_distant_key)},
 	};
 	struct mapset s = {.key_bytes = set[which].key_bytes};
 	int fd = set[which].fd, rc;

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/model/flow_query.h"
 
+#include <endian.h>
 #include <errno.h>
+#include <string.h>
 
 #include "edge/model/fields.h"
 
@@ -13,16 +15,20 @@ static void pack_query(struct model_packer *p, const struct flow_message *m)
 	model_pack_key_array(p, "t", m->token_count);
 	for (size_t i = 0; i < m->token_count; i++)
 		msgpack_pack_uint32(&p->pk, m->token[i]);
+	if (!m->scope)
+		return;
+	model_pack_key_uint(p, "s", m->scope);
+	model_pack_key_uint(p, "f", m->first_hash);
+	model_pack_key_uint(p, "l", m->last_hash);
 }
 
-/* A bit for each backend that is at least so vacant. */
-static uint64_t vacancy_bits(const struct flow_message *m, enum flow_vacancy least)
+static void pack_hashes(struct model_packer *p, const struct flow_message *m)
 {
-	uint64_t bits = 0;
+	uint32_t hash_be[FLOW_QUERY_HASHES_MAX] = {0};
 
-	for (size_t i = 0; i < m->count_count; i++)
-		bits |= (uint64_t)(m->count[i].vacancy >= least) << i;
-	return bits;
+	for (size_t i = 0; i < m->hash_count; i++)
+		hash_be[i] = htobe32(m->hash[i]);
+	model_pack_key_bin(p, "h", (const uint8_t *)hash_be, m->hash_count * sizeof(*hash_be));
 }
 
 static void pack_reply(struct model_packer *p, const struct flow_message *m)
@@ -30,8 +36,8 @@ static void pack_reply(struct model_packer *p, const struct flow_message *m)
 	model_pack_key_uint(p, "r", m->id);
 	model_pack_key_uint(p, "p", m->is_pending);
 	model_pack_key_uint(p, "k", m->has_drain);
-	model_pack_key_uint(p, "v", vacancy_bits(m, FLOW_VACANT));
-	model_pack_key_uint(p, "w", vacancy_bits(m, FLOW_VACANT_FOR_ASKER));
+	if (m->is_list)
+		pack_hashes(p, m);
 	model_pack_key_array(p, "c", m->count_count);
 	for (size_t i = 0; i < m->count_count; i++) {
 		if (!m->count[i].is_known) {
@@ -48,7 +54,7 @@ int flow_message_encode(const struct flow_message *m, uint8_t *buf, size_t cap)
 {
 	struct model_packer p;
 
-	model_pack_begin(&p, buf, cap, m->is_reply ? 6 : 4);
+	model_pack_begin(&p, buf, cap, m->is_reply ? 4u + m->is_list : m->scope ? 7 : 4);
 	if (m->is_reply)
 		pack_reply(&p, m);
 	else
@@ -89,10 +95,24 @@ static int read_counts(struct mp_reader *r, void *to)
 	return rc;
 }
 
+static int read_hashes(struct mp_reader *r, void *to)
+{
+	struct flow_message *m = to;
+	const uint8_t *data;
+	size_t len;
+
+	if (mp_read_bin(r, sizeof(m->hash), &data, &len) || len % sizeof(*m->hash))
+		return -EBADMSG;
+	memcpy(m->hash, data, len);
+	m->hash_count = len / sizeof(*m->hash);
+	for (size_t i = 0; i < m->hash_count; i++)
+		m->hash[i] = be32toh(m->hash[i]);
+	return 0;
+}
+
 int flow_message_decode(const uint8_t *buf, size_t len, struct flow_message *ret_message)
 {
 	struct flow_message m = {0};
-	uint64_t vacant = 0, vacant_for_asker = 0;
 	bool is_query = false;
 	const struct model_field fields[] = {
 		MODEL_UINT("q", m.id, UINT64_MAX, .seen = &is_query),
@@ -100,24 +120,18 @@ int flow_message_decode(const uint8_t *buf, size_t len, struct flow_message *ret
 		MODEL_UINT("a", m.max_age_ms, UINT32_MAX),
 		MODEL_TEXT("d", m.drain),
 		MODEL_OTHER("t", m, read_tokens),
+		MODEL_UINT("s", m.scope, FLOW_OF_ALL_REGIONS),
+		MODEL_UINT("f", m.first_hash, UINT32_MAX),
+		MODEL_UINT("l", m.last_hash, UINT32_MAX),
 		MODEL_UINT("p", m.is_pending, 1),
 		MODEL_UINT("k", m.has_drain, 1),
-		MODEL_UINT("v", vacant, UINT64_MAX),
-		MODEL_UINT("w", vacant_for_asker, UINT64_MAX),
+		MODEL_OTHER("h", m, read_hashes, .seen = &m.is_list),
 		MODEL_OTHER("c", m, read_counts),
 		{0},
 	};
 
 	if (model_decode(buf, len, fields) || is_query == m.is_reply)
 		return -EBADMSG;
-	for (size_t i = 0; i < m.count_count; i++) {
-		struct flow_count *c = &m.count[i];
-
-		if (c->is_known && (vacant_for_asker >> i & 1))
-			c->vacancy = (vacant >> i & 1) && !c->tcp && !c->udp
-					     ? FLOW_VACANT
-					     : FLOW_VACANT_FOR_ASKER;
-	}
 	*ret_message = m;
 	return 0;
 }

@@ -9,21 +9,19 @@
 
 #include "edge/model/model.h"
 
-/* The largest reply takes 11 bytes for each token, and must fit RECORD_VALUE_MAX. A vacant backend's zeros pay for its bit. */
+/* The largest reply takes 11 bytes for each token, and must fit RECORD_VALUE_MAX. */
 #define FLOW_QUERY_TOKENS_MAX 60
 #define FLOW_QUERY_DRAIN_MAX (MODEL_KEY_MAX + MODEL_NAME_MAX + 16)
 
-/* Has a backend any flow that a search could find? A silent UDP flow is kept for longer than it is open. */
-enum flow_vacancy {
-	FLOW_OCCUPIED,	       /* or its node did not say */
-	FLOW_VACANT_FOR_ASKER, /* none of its flows last entered in the region of the asking node */
-	FLOW_VACANT,
-};
+/* A reply has so many hashes at most. Its counts are then small, and take 3 bytes for each token. */
+#define FLOW_QUERY_HASHES_MAX 112
+
+/* Which flows a query wants listed, by the edge through which they last entered. */
+enum flow_scope { FLOW_NO_LIST, FLOW_OF_ASKERS_REGION, FLOW_OF_ALL_REGIONS };
 
 struct flow_count {
 	uint32_t tcp, udp;
 	bool is_known;
-	enum flow_vacancy vacancy;
 };
 
 struct flow_message {
@@ -34,12 +32,18 @@ struct flow_message {
 	uint32_t token[FLOW_QUERY_TOKENS_MAX];
 	size_t token_count;
 	char drain[FLOW_QUERY_DRAIN_MAX]; /* key of an override record, or "" */
+	uint8_t scope;			  /* enum flow_scope */
+	uint32_t first_hash, last_hash;	  /* the range to list */
 	/* Of a reply. */
 	bool is_pending; /* the flow table is being walked: ask again */
 	bool has_drain;	 /* the sender's maps give the drained backends no new flows */
 	/* One for each token; for a drain, the sum over the sender's backends that it covers. */
 	struct flow_count count[FLOW_QUERY_TOKENS_MAX];
 	size_t count_count;
+	/* In a list, each count's `udp` is the number of that token's hashes in the range. They follow each other in `hash`, if all fit. */
+	bool is_list;
+	uint32_t hash[FLOW_QUERY_HASHES_MAX];
+	size_t hash_count;
 };
 
 int flow_message_encode(const struct flow_message *m, uint8_t *buf, size_t cap);

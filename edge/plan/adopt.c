@@ -331,6 +331,8 @@ static int adopt_svc(struct adopt *a, const struct model_service *svc, uint32_t 
 	*ent = (struct plan_svc_ent){
 		.part = key.part, .idx = idx, .value = a->image->svc[idx], .forget_ms = UINT64_MAX};
 	memcpy(ent->name, svc->name, sizeof(ent->name));
+	if (ent->value.flags & DP_SVC_DISTANT)
+		ent->distant.listed = UINT32_MAX; /* the next lists tell which nodes they are */
 	a->s->svc_count++;
 	if (!r.count) {
 		ent->value.table = 0; /* a table word that means nothing is written over */

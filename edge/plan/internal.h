@@ -147,12 +147,14 @@ struct plan_backend_ent { /* by key */
 	uint32_t idx;
 	uint64_t word;
 };
-/* Which earlier owners in other regions still have flows? Each change of a table's rows starts this anew. */
-struct plan_vacancy {
+/* The earlier owners in other regions. Each change of a table's rows resets all but `named_ms` and `listed`. Sets are of dp_former_bits(). */
+struct plan_distant {
 	uint64_t changed_ms;
-	uint64_t ask_ms;   /* 0 = the rows name no such owner */
-	uint32_t sought;   /* the nodes that any row names, by dp_former_bits() */
-	uint32_t occupied; /* the nodes that may have flows, if is_answered */
+	uint64_t named_ms; /* since when the rows name a node of another region; 0 = they do not */
+	uint64_t ask_ms;   /* 0 = there is no such owner */
+	uint32_t sought;   /* the nodes that any row names */
+	uint32_t listed;   /* the nodes that have flows in dp_distant */
+	uint32_t unlisted; /* the nodes that the rows must keep, if is_answered */
 	bool is_asked, is_answered;
 };
 struct plan_svc_ent { /* by (name, family, part) */
@@ -162,7 +164,7 @@ struct plan_svc_ent { /* by (name, family, part) */
 	struct dp_svc value;
 	struct plan_block *rows; /* NULL = no table */
 	uint64_t forget_ms; /* a previous owner of its rows is to be forgotten; UINT64_MAX = none */
-	struct plan_vacancy vacancy;
+	struct plan_distant distant;
 	bool is_local; /* local=prefer, last resort or fallback: no other edge has this table */
 };
 /* Protocols of a VIP's directories, ascending. */
@@ -329,11 +331,13 @@ int plan_rows_rest(struct plan_work *w, uint32_t offset, uint32_t count);
 int plan_make_rows(const struct plan_work *w, const struct route_entry *e,
 		   const struct plan_svc_ent *svc, uint32_t count, struct plan_block **ret_rows,
 		   uint64_t *ret_forget_ms);
-/* edge/plan/vacancy.c: sets next->vacancy, once `next` has its rows. */
-void plan_vacancy_follow(const struct plan_work *w, const struct route_entry *e,
+/* How long a flow, or a client of hash=source, may be silent and still be looked for. */
+uint32_t plan_formers_s(const struct model_service *s);
+/* edge/plan/distant.c: sets next->distant and its flag, once `next` has its rows. */
+void plan_distant_follow(const struct plan_work *w, const struct route_entry *e,
 			 const struct plan_svc_ent *old, struct plan_svc_ent *next);
 /* Removes from a row the earlier owners in other regions whose nodes are not in `occupied`. */
-void plan_vacancy_forget(const struct plan_work *w, const struct route_entry *e, uint32_t occupied,
+void plan_distant_forget(const struct plan_work *w, const struct route_entry *e, uint32_t unlisted,
 			 union plan_row *r);
 
 #endif

@@ -24,8 +24,9 @@
  * Formers   the nodes of the row's other former owners, which a UDP flow or a client of hash=source may be on. They are kept until
  *           the row has not changed for PLAN_PREV_MS, or for the service's idle time if that is longer. An owner that fails or is
  *           removed may have relayed older flows: then the row names all its earlier owners in this region again.
- * Vacancy   a search for a new flow must not depend on another region for longer than necessary. The caller asks the previous and
- *           former owners in other regions for their flows, and the rows forget those that have none.
+ * Distant   a new flow must not depend on another region. The caller asks the previous and former owners in other regions to list
+ *           their flows, and writes those to dp_distant. The rows then forget these owners. A list is renewed until it is empty,
+ *           or for as long as the rows would have kept its node.
  * Cost      O(nodes + backends + services + rows) per diff; plan_update() for what changed alone
  * Memory    heap; sorted arrays. Threads: the caller's
  */
@@ -137,16 +138,29 @@ int plan_update(struct plan_state *s, const struct route_view *view,
 uint64_t plan_due_ms(const struct plan_state *s);
 
 /* Is it time to ask the earlier owners of any table for their flows? O(services) */
-bool plan_vacancy_is_due(const struct plan_state *s, uint64_t now_ms);
-/* Marks the entry's table as asked if it is due, and returns the nodes that its rows name. Otherwise returns 0. */
-uint32_t plan_vacancy_ask(struct plan_state *s, const struct route_view *view,
-			  const struct route_entry *e, uint64_t now_ms, uint32_t *ret_svc_idx);
-/* Must this backend be asked? `sought` is the result of plan_vacancy_ask(). */
-bool plan_is_sought_far(const struct route_view *view, const struct route_choice *c,
-			uint32_t sought);
-/* Gives the nodes that may have flows, by service index and dp_former_bits(). At the next diff, each table that was asked forgets
- * the others, unless its rows have changed since the question. */
-void plan_vacancy_answer(struct plan_state *s, const uint32_t occupied[DP_SVC_MAX]);
+bool plan_distant_is_due(const struct plan_state *s, uint64_t now_ms);
+struct plan_question {
+	uint32_t nodes; /* to ask; 0 = none */
+	/* Clients may return to this edge with flows that last entered in another region. */
+	bool is_about_all_regions;
+	/* Clients are still on their way here, and begin flows elsewhere until they arrive. Only an empty list counts. */
+	bool is_early;
+};
+/* Marks the entry's table as asked if it is due. `announced_ms` says since when this edge announces the service: 0 if it
+ * never will, and UINT64_MAX if it does not yet. */
+struct plan_question plan_distant_ask(struct plan_state *s, const struct route_view *view,
+				      const struct route_entry *e, uint64_t now_ms,
+				      uint64_t announced_ms);
+/* Is this a backend in another region, on one of these nodes? */
+bool plan_is_distant(const struct route_view *view, const struct route_choice *c, uint32_t nodes);
+/* The arrays below are by service index, and hold sets of dp_former_bits(). */
+/* Sets the nodes whose entries in dp_distant stay, when all but the `unlisted` nodes have sent new lists. */
+void plan_distant_kept(const struct plan_state *s, const uint32_t unlisted[DP_SVC_MAX],
+		       uint32_t ret_kept[DP_SVC_MAX]);
+/* Gives the nodes that now have entries in dp_distant, and those whose flows are unknown. Each table that was asked forgets all but
+ * the latter, unless its rows have changed since the question. True: that takes a plan_diff(). */
+bool plan_distant_answer(struct plan_state *s, const uint32_t listed[DP_SVC_MAX],
+			 const uint32_t unlisted[DP_SVC_MAX]);
 
 /* What the maps hold after a restart (mapw_image()). Borrowed during the call. */
 struct plan_image {

@@ -131,8 +131,7 @@ static void remember_substitute(const struct plan_work *w, const struct route_en
 	}
 }
 
-/* How long a flow, or a client of hash=source, may be silent and still be looked for. */
-static uint32_t formers_s(const struct model_service *s)
+uint32_t plan_formers_s(const struct model_service *s)
 {
 	uint32_t most_s = PREV_S;
 
@@ -284,10 +283,10 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e,
 {
 	struct plan_block *old = svc ? svc->rows : NULL;
 	bool is_same = old && old->count == count, is_replay = w->before != NULL;
-	uint32_t keep_s = formers_s(&w->view->service[e->service_idx]);
+	uint32_t keep_s = plan_formers_s(&w->view->service[e->service_idx]);
 	uint32_t drained = old ? 0 : drained_formers(w, e), missed = missed_formers(w, e);
 	uint32_t targets = handover_targets(w, e);
-	bool has_vacancy = is_same && !is_replay && svc->vacancy.is_answered;
+	bool has_lists = is_same && !is_replay && svc->distant.is_answered;
 	bool is_any_cut = has_substitutes(w, e);
 	union plan_row *row = malloc(count * sizeof(*row));
 	uint64_t forget_ms = UINT64_MAX;
@@ -300,8 +299,8 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e,
 		union plan_row next;
 		uint64_t due_ms;
 
-		if (has_vacancy)
-			plan_vacancy_forget(w, e, svc->vacancy.occupied, &was);
+		if (has_lists)
+			plan_distant_forget(w, e, svc->distant.unlisted, &was);
 		next = next_row(w, &was, owner_at(w, e, i, count));
 		if (is_any_cut)
 			remember_substitute(w, e, i, count, &next);

@@ -294,7 +294,7 @@ int plan_diff_svc(struct plan_work *w, const struct plan_svc_ent *old, const str
 	rc = diff_table(w, e, old, next);
 	if (rc)
 		return rc;
-	plan_vacancy_follow(w, e, old, next);
+	plan_distant_follow(w, e, old, next);
 	w->is_svc_up[e - w->routes->entry] = next->rows != NULL;
 	if (old && !w->old->is_adopted &&
 	    memcmp(&old->value, &next->value, sizeof(next->value)) == 0)

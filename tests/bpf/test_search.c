@@ -186,6 +186,44 @@ static void test_edge_when_row_has_formers_then_only_datagrams_are_marked(void *
 	}
 }
 
+static void list_distant(struct bf *b, const struct cell *c, const struct bf_in *in, uint32_t nodes)
+{
+	struct dp_flow_fwd_key k = fwd_key(&in->pkt);
+	struct dp_distant_key key = {.svc_idx = svc_of(c)};
+	struct dp_self self;
+
+	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_self"), &(uint32_t){0}, &self), 0);
+	key.hash = (uint32_t)dp_flow_hash(self.seed, DP_HASH_5TUPLE, (uint8_t)c->family, k.client,
+					  k.vip, k.cport_be, k.vport_be, k.l4_proto);
+	bf_table_clear(bf_map(b, "dp_distant"));
+	assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_distant"), &key, &nodes, BPF_ANY), 0);
+	set_svc_flags(b, svc_of(c), DP_SVC_DISTANT);
+}
+
+static void test_search_when_a_distant_flow_is_listed_then_only_that_one_is_sought(void **state)
+{
+	FOR_UDP(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in = packet(c, c->edge, 0, NUM(1));
+		struct bf_out out;
+
+		list_distant(b, c, &in, BITS(c->prev));
+		expect_asked(b, c, &in, c->prev);
+		in.pkt.sport++;
+		expect_here(b, &in, DP_R_DELIVERED_HOST, "another flow");
+		/* As an edge. */
+		set_formers(b, c, BF_SVC_EXACT4, 0);
+		in.pkt.outer_src = NULL;
+		for (in.pkt.sport = 40000; in.pkt.sport < 40002; in.pkt.sport++) {
+			bf_run(b, BF_PUB_IN, &in, &out);
+			bf_expect_reason(b, DP_R_FORWARDED, name_of(c));
+			assert_int_equal(DP_GRE_KEY_FLAGS(out.seen.gre_key),
+					 in.pkt.sport == 40000 ? DP_GRE_F_SEARCH : 0);
+		}
+	}
+}
+
 static void test_search_when_row_has_former_owners_then_the_edge_is_asked_for_them(void **state)
 {
 	FOR_UDP(c)
@@ -608,6 +646,8 @@ int main(void)
 		cmocka_unit_test(
 			test_search_when_former_owner_is_lossy_then_only_connections_go_there),
 		cmocka_unit_test(test_edge_when_row_has_formers_then_only_datagrams_are_marked),
+		cmocka_unit_test(
+			test_search_when_a_distant_flow_is_listed_then_only_that_one_is_sought),
 		cmocka_unit_test(test_search_when_candidate_names_others_then_they_are_asked),
 		cmocka_unit_test(test_search_when_noted_flow_has_moved_then_newer_owners_are_asked),
 		cmocka_unit_test(test_search_when_noted_node_is_dead_then_newer_owners_are_asked),

@@ -27,6 +27,7 @@ WARM_S = 4
 # A new one-way service is compared with its other candidates for up to 24 s.
 COMPARED_S = 30
 SURVEYED_HOSTS = range(100, 160)
+DISTANT_HOSTS = range(250, 254)
 COUNT_NOISE = nft(
     APP,
     "prerouting",
@@ -69,7 +70,8 @@ class Case:
         values, service = self.values, self.service
         names = [n for n in choices.of_kind("policy") if values[n] != "default"]
         policies = [f"{name}={values[name]}" for name in names]
-        service.declare(policies + os.environ.get("POLICIES", "").split())
+        policies += os.environ.get("POLICIES", "").split()
+        service.declare(policies, self._leave_distant_flows)
         service.settle()
         regions = self.mesh.regions if self.has("origin=everywhere") else [HOME]
         regions = [region for region in regions if self.mesh.edges(region)]
@@ -95,6 +97,21 @@ class Case:
         flows = self.streams[0].between(began)
         self.served = collections.Counter(result.server for result in flows)
         self._survey()
+
+    def _leave_distant_flows(self):
+        """Other clients keep flows in the distant region during the fault."""
+        service = self.service
+        stream = service.stream(PORT, DISTANT_HOSTS, 4, verb=self._verb())
+        wait_until(lambda: sum(bool(result.server) for result in stream.results) >= 8)
+        stream.is_running = False
+        if self.fault.spares and self.has("app!=one-way hash!=packet"):  # has a bypass
+            for protocol, host in zip(service.protocols, DISTANT_HOSTS):
+                self._hold(HOME, protocol, service.source(host), 7200)
+            wait_until(lambda: all(holder.server for holder in self.holders))
+
+    def _hold(self, *args):
+        self.holders.append(Holder(self.service, *args))
+        self.service.callback(setattr, self.holders[-1], "is_running", False)
 
     def _path(self):
         """Describe what the clients got, and where their packets are sent."""
@@ -143,9 +160,7 @@ class Case:
             region = service.random.choice(regions)
             protocol = service.random.choice(service.protocols)
             host = 1 if self.has("clients=one") else 20 + i % 230
-            source = service.source(host, region)
-            self.holders.append(Holder(service, region, protocol, source, silence_s))
-            service.callback(setattr, self.holders[-1], "is_running", False)
+            self._hold(region, protocol, service.source(host, region), silence_s)
 
     def _survey(self):
         """Around a single change, record where the same new connections go."""

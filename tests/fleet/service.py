@@ -297,7 +297,7 @@ class Service(contextlib.ExitStack):
     def ctl(self, *args):
         return self.mesh.ctl(EDGE, *args)
 
-    def declare(self, policies):
+    def declare(self, policies, before_failback=lambda: None):
         vip = self.words["shared_vip"] if self.has("vip=shared") else self.vip
         options = [f"--port={port}" for port in self.declared]
         options += [f"--policy={policy}" for policy in policies]
@@ -312,8 +312,9 @@ class Service(contextlib.ExitStack):
         pairs = list(zip(nodes, roles))
         if self.has("fault=regions near!=0 far!=none"):
             # A failback precedes the cut, so the rows have had distant owners.
-            self.add(*pairs.pop())
+            self.add(*pairs.pop(int(self.case["near"])))
             self.settle()
+            before_failback()
         for node, role in pairs:
             self.add(node, role)
         if self.has("standby=yes"):

@@ -19,7 +19,6 @@ void agent_flows_recv(struct agent *a, const struct node_id *sender, const struc
 struct agent_backend_flows {
 	struct node_id node;
 	uint32_t token;
-	uint32_t tag; /* the caller's */
 	struct flow_count count;
 };
 struct agent_flows_request {

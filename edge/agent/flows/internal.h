@@ -9,6 +9,7 @@
 struct agent_census {
 	struct census_work *running, *last; /* either may be NULL */
 	uint64_t next_ms;		    /* no walk begins earlier */
+	uint64_t list_until_ms;		    /* walks list the flows until then */
 };
 
 struct agent_surveys {
@@ -37,12 +38,13 @@ struct flows_state {
 	struct agent_census census;
 	struct agent_surveys surveys;
 	uint64_t linger_due_ms; /* linger.c: the next count; UINT64_MAX = one is under way */
-	bool is_asking_vacancy;
+	bool is_listing;	/* distant.c: a round of queries is under way */
 };
 
 /* ---- reply.c: this node's side of a query */
 #define HEARD_PREFIX "heard/" /* with a node id, in place of a drain: is that node up? */
 void agent_census_close(struct agent *a);
+void agent_census_tick(struct agent *a); /* frees a list that nobody asks for */
 /* Replies at once. If the last walk through the flow table is too old, it starts one and the reply is "pending". */
 void agent_flows_reply(struct agent *a, const struct node_id *asker,
 		       const struct flow_message *query, struct flow_message *ret_reply);
@@ -65,8 +67,8 @@ void agent_drops_problems(const struct agent *a, struct problem_list *l);
 /* ---- linger.c: counts the flows of services without a usable backend, for their VIPs */
 void agent_linger_tick(struct agent *a);
 
-/* ---- vacancy.c: asks the rows' earlier owners in other regions for their flows */
-void agent_vacancy_tick(struct agent *a);
+/* ---- distant.c: asks the rows' earlier owners in other regions to list their flows */
+void agent_distant_tick(struct agent *a);
 
 /* ---- direct.c: the way of queries and replies */
 /* False: the node's edged is not known to run. */

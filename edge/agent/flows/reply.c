@@ -5,14 +5,15 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "bpf/abi/dp_hash.h"
 #include "edge/agent/flows/internal.h"
+#include "edge/base/array.h"
 #include "edge/base/log.h"
 #include "edge/maps/flow_census.h"
 #include "gossip/base/hash.h"
 
 /* After a walk the next one waits so many times its processor time: however often nodes ask, walks take a fifth of a core. */
 #define PAUSE_FACTOR 4
+#define KEEP_LIST_MS 5000 /* after the last query for a list */
 
 struct census_work {
 	uv_work_t req;
@@ -22,11 +23,28 @@ struct census_work {
 	struct flow_census census;
 };
 
+static void work_free(struct census_work *w)
+{
+	if (w)
+		free(w->census.list.flow);
+	free(w);
+}
+
+void agent_census_tick(struct agent *a)
+{
+	struct agent_census *c = &a->flows->census;
+
+	if (!c->last || !c->last->census.list.is_wanted || agent_now_ms(a) < c->list_until_ms)
+		return;
+	free(c->last->census.list.flow);
+	c->last->census.list = (struct census_list){0};
+}
+
 void agent_census_close(struct agent *a)
 {
 	if (a->flows->census.running)
 		a->flows->census.running->agent = NULL;
-	free(a->flows->census.last);
+	work_free(a->flows->census.last);
 	a->flows->census.running = a->flows->census.last = NULL;
 }
 
@@ -51,12 +69,12 @@ static void on_work_done(uv_work_t *req, int status)
 	close(w->census.rev_fd);
 	close(w->census.young_fd);
 	if (!c) {
-		free(w);
+		work_free(w);
 		return;
 	}
 	if (w->status && !(c->last && c->last->status == w->status))
 		agent_log("warn", "flows_not_counted", "error=\"%s\"", strerror(-w->status));
-	free(c->last);
+	work_free(c->last);
 	c->last = w;
 	c->running = NULL;
 	c->next_ms = agent_now_ms(w->agent) + PAUSE_FACTOR * w->cpu_ms;
@@ -80,6 +98,7 @@ static void describe_backends(struct agent *a, struct flow_census *census)
 			.token = o->model.token,
 			.udp_idle_s = v ? v->service.policy.udp_idle_s : 0,
 			.tcp_idle_s = v ? v->service.policy.tcp_idle_s : 0,
+			.is_by_source = v && v->service.hash == DP_HASH_SOURCE,
 			.is_on_host = o->has_way && !o->way.ifindex,
 			.is_drained = is_node_drained || o->model.is_draining ||
 				      agent_backend_is_drained(a, &a->cfg.self, o->key),
@@ -88,21 +107,22 @@ static void describe_backends(struct agent *a, struct flow_census *census)
 	}
 }
 
-/* A node's region as a member of a Bloom filter. */
-static uint32_t region_bits(const struct route_node *n)
+/* Never 0. */
+static uint32_t region_number(const struct route_node *n)
 {
-	return dp_former_bits(
-		(uint32_t)hash_end(hash_add(HASH_INIT, n->node.region, strlen(n->node.region))));
+	return hash32(n->node.region, strlen(n->node.region)) | 1;
 }
 
-static void describe_edges(const struct agent *a, struct flow_census *census)
+static void describe_list(const struct agent *a, struct census_list *list)
 {
 	const struct route_view *v = &a->world->view;
 
+	list->is_wanted = agent_now_ms(a) < a->flows->census.list_until_ms;
+	memcpy(list->seed, a->maps->self_written.seed, sizeof(list->seed));
 	for (size_t i = 0; a->maps->plan && i < v->node_count; i++)
-		census->edge_bits[plan_node_idx(a->maps->plan, &v->node[i].id) % DP_NODE_MAX] =
-			region_bits(&v->node[i]);
-	census->edge_bits[0] = 0;
+		list->region[plan_node_idx(a->maps->plan, &v->node[i].id) % DP_NODE_MAX] =
+			region_number(&v->node[i]);
+	list->region[0] = 0;
 }
 
 /* If this fails, the query's next repetition tries again. */
@@ -127,7 +147,7 @@ static void begin_walk(struct agent *a)
 	w->census.rev_fd = fcntl(a->maps->fds.rev, F_DUPFD_CLOEXEC, 0);
 	w->census.young_fd = fcntl(a->maps->fds.young, F_DUPFD_CLOEXEC, 0);
 	describe_backends(a, &w->census);
-	describe_edges(a, &w->census);
+	describe_list(a, &w->census.list);
 	(void)uv_queue_work(a->uv, &w->req, on_work, on_work_done); /* fails without on_work only */
 	a->flows->census.running = w;
 }
@@ -156,19 +176,59 @@ static bool add_flows(const struct agent *a, const struct own_backend *o, uint32
 	return true;
 }
 
-/* For a backend whose count add_flows() has found to be known. */
-static enum flow_vacancy vacancy_of(const struct agent *a, const struct own_backend *o,
-				    const struct node_id *asker)
+/* ---- lists */
+
+/* Adds the slot's hashes that the query wants to the reply, while they fit. Returns their number as `udp`. `region` 0 stands for all. */
+static struct flow_count list_slot(const struct census_list *l, uint32_t slot, uint32_t region,
+				   const struct flow_message *query, struct flow_message *r)
+{
+	const struct census_flow *f = l->flow, *before = NULL;
+	struct flow_count count = {.is_known = true};
+	size_t i;
+
+	ARRAY_LOWER_BOUND(i, l->count,
+			  f[i].slot < slot || (f[i].slot == slot && f[i].hash < query->first_hash));
+	for (; i < l->count && f[i].slot == slot && f[i].hash <= query->last_hash; i++) {
+		if ((region && f[i].region && f[i].region != region) ||
+		    (before && before->hash == f[i].hash))
+			continue;
+		if (r->hash_count < FLOW_QUERY_HASHES_MAX)
+			r->hash[r->hash_count++] = f[i].hash;
+		before = &f[i];
+		count.udp++;
+	}
+	return count;
+}
+
+/* Turns a reply with counts into a list. False: a walk is needed first. */
+static bool list_flows(const struct agent *a, const struct node_id *asker,
+		       const struct flow_message *query, struct flow_message *r)
 {
 	const struct route_node *n = agent_world_node(a->world, asker);
-	uint32_t entered;
+	uint32_t region = n && query->scope == FLOW_OF_ASKERS_REGION ? region_number(n) : 0;
+	size_t total = 0;
 
-	if (!a->cfg.fwd_socket || !o->has_way)
-		return FLOW_OCCUPIED; /* nothing was counted */
-	entered = a->flows->census.last->census.backend[DP_TOKEN_SLOT(o->model.token)].entered;
-	if (!entered)
-		return FLOW_VACANT;
-	return n && (region_bits(n) & ~entered) ? FLOW_VACANT_FOR_ASKER : FLOW_OCCUPIED;
+	for (size_t i = 0; i < r->count_count; i++) {
+		uint32_t slot = DP_TOKEN_SLOT(query->token[i]);
+		const struct census_list *l;
+
+		/* add_flows() knows the count of a backend without a way, although nothing was counted. */
+		if (!r->count[i].is_known || !a->cfg.fwd_socket ||
+		    !agent_own_at(a, slot)->has_way || !a->maps->self_written.ready) {
+			r->count[i].is_known = false;
+			continue;
+		}
+		l = &a->flows->census.last->census.list;
+		if (!l->is_wanted)
+			return false;
+		r->count[i] = l->is_partial ? (struct flow_count){0}
+					    : list_slot(l, slot, region, query, r);
+		total += r->count[i].udp;
+	}
+	if (total > FLOW_QUERY_HASHES_MAX)
+		r->hash_count = 0;
+	r->is_list = true;
+	return true;
 }
 
 /* ---- drains */
@@ -283,8 +343,10 @@ void agent_flows_reply(struct agent *a, const struct node_id *asker,
 		r.count[i].is_known = o && o->model.token == query->token[i];
 		if (r.count[i].is_known)
 			r.is_pending = !add_flows(a, o, query->max_age_ms, &r.count[i]);
-		if (r.count[i].is_known && !r.is_pending)
-			r.count[i].vacancy = vacancy_of(a, o, asker);
+	}
+	if (query->scope && !query->drain[0]) {
+		a->flows->census.list_until_ms = agent_now_ms(a) + KEEP_LIST_MS;
+		r.is_pending = r.is_pending || !list_flows(a, asker, query, &r);
 	}
 	if (r.is_pending) {
 		r.count_count = 0;

@@ -123,17 +123,19 @@ struct ip_prefix agent_fwd_route_for(const struct agent *a, const struct ip_addr
 	return best ? *best : (struct ip_prefix){*vip, 128};
 }
 
-bool agent_fwd_may_regain_clients(const struct agent *a, const struct model_service *s)
+uint64_t agent_fwd_announced_ms(const struct agent *a, const struct model_service *s)
 {
+	uint64_t latest_ms = 0;
+
 	for (size_t i = 0; a->cfg.self.is_edge && i < s->vip_count; i++) {
 		const struct agent_vip *v = find_vip(a->link->candidate, a->link->candidate_count,
 						     agent_fwd_route_for(a, &s->vip[i]));
+		uint64_t since_ms = v && v->normal_ms ? v->normal_ms : UINT64_MAX;
 
-		if (model_prefixes_have(&a->cfg.self.vips, &s->vip[i]) &&
-		    (!v || !v->normal_ms || agent_now_ms(a) < v->normal_ms + PLAN_PREV_MS))
-			return true;
+		if (since_ms > latest_ms && model_prefixes_have(&a->cfg.self.vips, &s->vip[i]))
+			latest_ms = since_ms;
 	}
-	return false;
+	return latest_ms;
 }
 
 static bool is_lingering(const struct agent *a, const struct route_entry *en,

@@ -96,8 +96,8 @@ bool agent_fwd_announces(const struct agent *a, const struct ip_addr *vip);
 bool agent_fwd_has_route(const struct agent *a, struct ip_prefix to);
 /* The route by which clients reach a VIP: the longest prefix that is announced as a whole, or else the VIP's own. */
 struct ip_prefix agent_fwd_route_for(const struct agent *a, const struct ip_addr *vip);
-/* May clients of the service still be at other edges, because this one has not announced it for long? */
-bool agent_fwd_may_regain_clients(const struct agent *a, const struct model_service *s);
+/* Since when does this edge announce all of the service's VIPs that it may? 0: it may announce none. UINT64_MAX: not yet. */
+uint64_t agent_fwd_announced_ms(const struct agent *a, const struct model_service *s);
 bool agent_fwd_is_leaving(struct agent *a); /* it is drained, and its routes have yet to follow */
 /* The VIPs of a service without a usable backend linger, with the worse metric, while it has flows.
  * Returns the service's index if its flows are to be counted, else 0. */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* What dp_filter and dp_quic should hold, against what they hold. */
+/* What dp_filter, dp_quic and dp_distant should hold, against what they hold. */
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "edge/agent/maps/maps.h"
 #include "edge/plan/prefix_list.h"
@@ -13,6 +14,7 @@ void agent_key_sets_forget(struct agent *a)
 
 	mapset_clear(&k->filters);
 	mapset_clear(&k->quic);
+	mapset_clear(&k->distant);
 	k->is_read = false;
 	k->filter_text[0] = k->quic_text[0] = 0;
 }
@@ -34,9 +36,12 @@ static int read_back(struct agent *a, struct err *e)
 		return 0;
 	mapset_clear(&k->filters);
 	mapset_clear(&k->quic);
+	mapset_clear(&k->distant);
 	err = mapw_set_read(a->maps->mapw, MAPW_FILTER, &k->filters, &k->filter_room, e);
 	if (!err)
 		err = mapw_set_read(a->maps->mapw, MAPW_QUIC, &k->quic, &k->quic_room, e);
+	if (!err)
+		err = mapw_set_read(a->maps->mapw, MAPW_DISTANT, &k->distant, &k->distant_room, e);
 	if (err)
 		return err;
 	k->is_read = true;
@@ -178,4 +183,61 @@ void agent_key_sets_quic(struct agent *a, bool is_whole)
 	agent_validate(a, AGENT_QUIC_IDS);
 	err = write_quic(a, &e);
 	done(a, err, &e, k->quic_text);
+}
+
+/* ---- distant flows */
+
+struct distant_sets { /* of nodes, by service index */
+	uint32_t kept[DP_SVC_MAX], listed[DP_SVC_MAX];
+};
+
+/* Adds the map's entries that stay to `flows`. A flow that several nodes have listed becomes one entry. */
+static int wanted_distant(const struct mapset *have, struct mapset *flows,
+			  struct distant_sets *sets, struct mapset *want)
+{
+	struct agent_distant_flow f;
+	int err = 0;
+
+	for (size_t i = 0; i < have->count && !err; i++) {
+		memcpy(&f.key, mapset_key(have, i), sizeof(f.key));
+		f.nodes = mapset_value(have, i);
+		if (f.nodes & sets->kept[f.key.svc_idx % DP_SVC_MAX])
+			err = mapset_add(flows, &f, 0);
+	}
+	mapset_sort(flows);
+	for (size_t i = 0; i < flows->count && !err; i++) {
+		size_t last = want->count - 1;
+
+		memcpy(&f, mapset_key(flows, i), sizeof(f));
+		sets->listed[f.key.svc_idx % DP_SVC_MAX] |= f.nodes;
+		if (want->count && !memcmp(mapset_key(want, last), &f.key, sizeof(f.key)))
+			mapset_set(want, last, mapset_value(want, last) | f.nodes);
+		else
+			err = mapset_add(want, &f.key, f.nodes);
+	}
+	return err;
+}
+
+/* After a failure, the rows keep their owners, and the plan asks again. */
+void agent_key_sets_distant(struct agent *a, struct mapset *flows,
+			    const uint32_t unlisted[DP_SVC_MAX])
+{
+	struct mapset want = {.key_bytes = sizeof(struct dp_distant_key)};
+	struct mapset_ops ops = mapw_set_ops(a->maps->mapw, MAPW_DISTANT);
+	struct agent_key_sets *k = &a->maps->key_sets;
+	struct distant_sets *sets = calloc(1, sizeof(*sets));
+	struct err e = {0};
+	int err = sets ? read_back(a, &e) : -ENOMEM;
+
+	if (!err) {
+		plan_distant_kept(a->maps->plan, unlisted, sets->kept);
+		err = wanted_distant(&k->distant, flows, sets, &want)
+			      ?: mapset_apply(&k->distant, &want, k->distant_room, &ops, &e);
+	}
+	if (err && err != -E2BIG)
+		k->is_read = false;
+	if (!err && plan_distant_answer(a->maps->plan, sets->listed, unlisted))
+		agent_invalidate(a, AGENT_ROUTES, AGENT_SOON);
+	mapset_clear(&want);
+	free(sets);
 }

@@ -8,8 +8,8 @@
 #include "edge/prober/return_path.h"
 
 struct agent_key_sets {
-	struct mapset filters, quic; /* what dp_filter and dp_quic hold, if is_read */
-	uint32_t filter_room, quic_room;
+	struct mapset filters, quic, distant; /* what the maps hold, if is_read */
+	uint32_t filter_room, quic_room, distant_room;
 	bool is_read;
 	/* Why a map is not written, "" = it is. */
 	char filter_text[AGENT_TEXT_MAX], quic_text[AGENT_TEXT_MAX];
@@ -133,6 +133,14 @@ void agent_key_sets_filters(struct agent *a);
 void agent_key_sets_quic(struct agent *a, bool is_whole);
 const char *agent_key_sets_text(const struct agent *a); /* what is wrong, "" if nothing is */
 /* Other maps, or other contents. */
+struct agent_distant_flow {
+	struct dp_distant_key key;
+	uint32_t nodes;
+};
+/* Writes the result of plan_distant_ask() to dp_distant, and tells the plan. `flows` has such keys, and is changed. `unlisted` has
+ * the nodes that gave no complete list, by service index. */
+void agent_key_sets_distant(struct agent *a, struct mapset *flows,
+			    const uint32_t unlisted[DP_SVC_MAX]);
 void agent_key_sets_forget(struct agent *a);
 
 /* ---- flow_directory.c */

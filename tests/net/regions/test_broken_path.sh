@@ -32,21 +32,23 @@ for node in "${LAB_NODES[@]}"; do soon passing "$node" 6; done
 
 answers() { is "$(udp_whoami c $FAR 7000)" nyc-1; }
 all_answer() { for _ in {1..30}; do answers || return 1; done; }
-all_answer_near() { for _ in {1..30}; do like "$(udp_whoami c $NEAR 7000)" 'ams-?' || return 1; done; }
+all_answer_near() { for _ in {1..15}; do for vip in $KEPT $NEAR; do like "$(udp_whoami c $vip 7000)" 'ams-?' || return 1; done; done; }
 forgets_nyc() { # NODE
-	for port in {1..8}; do
-		is "$(lab_ctl "$1" trace udp "192.0.2.1:$port" $NEAR:7000 | grep -o 'ams-\|nyc-' | sort -u)" ams- || return 1
+	for port in {1..4}; do
+		for vip in $NEAR $KEPT; do
+			is "$(lab_ctl "$1" trace udp "192.0.2.1:$port" $vip:7000 | grep -o 'ams-\|nyc-' | sort -u)" ams- || return 1
+		done
 	done
 }
 hold() { # NAME VIP UDP-FLOWS TCP-FLOWS
 	mkfifo "$LAB_DIR/$1.in"
 	lab_app "$1" c sh -c "exec $OUT/lab/flows hold $2 7000 $3 $4 <>$LAB_DIR/$1.in >>$LAB_DIR/$1.out"
 }
-go_on() { # NAME: all 60 flows are answered, and none was lost or moved
+go_on() { # NAME [FLOWS]: all flows are answered, and none was lost or moved
 	: >"$LAB_DIR/$1.out"
 	echo report >"$LAB_DIR/$1.in"
 	soon grep -q '}$' "$LAB_DIR/$1.out" &&
-		is "$(jq -r '"\(.flows) open, \([.by[] | .lost + .moved] | add) harmed"' "$LAB_DIR/$1.out")" '60 open, 0 harmed'
+		is "$(jq -r '"\(.flows) open, \([.by[] | .lost + .moved] | add) harmed"' "$LAB_DIR/$1.out")" "${2:-60} open, 0 harmed"
 }
 all_go_on() { go_on near && go_on far; }
 relay() { lab_ctl "$1" --json route show "$2" | jq -r --arg to "$3" 'first(.. | objects | select(.node == $to) | .relay // empty)'; } # NODE SERVICE WORKER
@@ -61,17 +63,18 @@ blames_the_path() { is "$(lab_ctl "$1" --json status | jq -r '.problem_list[].te
 suspicions() { cat "$LAB_DIR"/*/edged.log | grep -c 'member .*state=\(suspect\|dead\)'; }
 
 ok 'the clients of ams are served in nyc' soon answers
-hold kept $KEPT 60 0
-ok '... and have UDP flows there' go_on kept
+hold kept $KEPT 300 0 # Their list takes several messages.
+ok '... and have UDP flows there' go_on kept 300
 echo quiet >"$LAB_DIR/kept.in"
 soon grep -qx '{}' "$LAB_DIR/kept.out"
 # Two services fail back from nyc to ams.
 soon lab_ctl ams-2 backend add kept "$(lab_addr4 ams-2):7000"
 for node in ams-1 ams-2; do soon lab_ctl $node backend add near "$(lab_addr4 $node):7000"; done
 for node in "${LAB_NODES[@]}"; do soon passing "$node" 9; done
-for node in ams-1 ams-2; do ok "$node forgets the earlier owner in nyc, which has no flows" soon forgets_nyc $node; done
-ok 'the silent flows that nyc has stay there' go_on kept
-lab_app_kill kept
+for node in ams-1 ams-2; do ok "$node forgets the earlier owner in nyc" soon forgets_nyc $node; done
+lab_kill ams-1 edged KILL
+lab_start ams-1 edged
+soon passing ams-1 9
 hold near $NEAR 20 40
 hold far $FAR 0 60
 ok 'flows work before the cut' all_go_on
@@ -82,6 +85,9 @@ ok 'new flows inside ams lose nothing as the cut begins' all_answer_near
 ok 'control: ams-1 cannot reach nyc-1' eval "! lab_in ams-1 socat -u /dev/null TCP:$(lab_addr4 nyc-1):7000,connect-timeout=1"
 ok 'weights change during the cut' weigh ams-2 10
 ok 'both ends use a node in fra' soon goes_through 'fra-?'
+ok 'mesh status names it' soon eval 'like "$(lab_ctl ams-1 mesh status)" "*via:fra-?*"'
+ok 'the flows that were silent since the failback are still in nyc' go_on kept 300
+lab_app_kill kept
 ok 'new flows are served' soon answers
 ok '... also from nyc to a worker that is no edge' soon eval 'is "$(udp_whoami d $BACK 7000)" ams-2'
 ok '... and that worker has a relay too' soon eval 'like "$(relay ams-2 far nyc-1)" "fra-?"'

@@ -43,7 +43,7 @@ struct fake_maps {
 	struct fake_set {
 		uint8_t key[32][MAPSET_KEY_MAX];
 		uint32_t value[32], count;
-	} set[3]; /* by enum mapw_set */
+	} set[4]; /* by enum mapw_set */
 	uint32_t flags;
 	/* But of dp_self, and of nodes, services and VIPs: those are repeated as they are after adopting. */
 	unsigned writes;
@@ -252,6 +252,8 @@ static int set_fail; /* -errno of the next write */
 
 static size_t set_key_bytes(const struct fake_set *s)
 {
+	if (s == &maps->set[MAPW_DISTANT])
+		return sizeof(struct dp_distant_key);
 	if (s == &maps->set[MAPW_MULTIHOMED])
 		return sizeof(struct dp_addr_key);
 	return s == &maps->set[MAPW_QUIC] ? sizeof(struct dp_quic_key)

@@ -14,11 +14,25 @@ uint32_t flow_census_now_s(uint32_t hz)
 	return hz; /* keeps the linker from taking the real census */
 }
 
+/* Each hash below FLOWS occurs twice. Even hashes entered in this node's region. */
+#define FLOWS 200
+static void list_flows(struct census_list *l, uint32_t slot)
+{
+	uint32_t here = l->region[plan_node_idx(current->agent->maps->plan, &current->agent->self)];
+
+	l->flow = calloc(FLOWS, 2 * sizeof(*l->flow));
+	for (uint32_t i = 0; i < 2 * FLOWS; i++)
+		l->flow[l->count++] = (struct census_flow){slot, i / 2, i / 2 % 2 ? ~here : here};
+}
+
 int flow_census_take(struct flow_census *c)
 {
 	walks++;
-	for (size_t i = 0; i < DP_LOCAL_MAX; i++)
+	for (uint32_t i = 0; i < DP_LOCAL_MAX; i++) {
 		c->backend[i].tcp = c->backend[i].token ? 4 : 0;
+		if (c->backend[i].token && c->list.is_wanted)
+			list_flows(&c->list, i);
+	}
 	return 0;
 }
 
@@ -88,6 +102,60 @@ static void test_reply_when_asked_then_walks_once_and_writes_nothing(void **stat
 	node_stop(*state); /* with a walk under way */
 }
 
+static struct flow_message list_for(enum flow_scope scope, uint32_t first_hash, uint32_t last_hash)
+{
+	query.scope = (uint8_t)scope;
+	query.first_hash = first_hash;
+	query.last_hash = last_hash;
+	turn_until(has_final_reply);
+	receive(&current->agent->self, &query);
+	assert_true(last_sent().is_list);
+	return last_sent();
+}
+
+static void test_reply_when_a_list_is_wanted_then_has_the_scope_and_range(void **state)
+{
+	uint32_t token = start_with_backend(*state);
+	struct flow_message m;
+
+	query = (struct flow_message){.id = 1,
+				      .token = {token ^ DP_TOKEN(0, 1), token},
+				      .token_count = 2,
+				      .max_age_ms = 60000};
+	turn_until(has_final_reply);
+	assert_false(last_sent().is_list);
+	now_ms += 1000;
+	m = list_for(FLOW_OF_ASKERS_REGION, 0, UINT32_MAX);
+	assert_false(m.count[0].is_known);
+	assert_int_equal(m.count[1].udp, FLOWS / 2);
+	assert_int_equal(m.hash_count, FLOWS / 2);
+	assert_int_equal(m.hash[FLOWS / 2 - 1], FLOWS - 2);
+	m = list_for(FLOW_OF_ALL_REGIONS, 0, UINT32_MAX);
+	assert_int_equal(m.count[1].udp, FLOWS);
+	assert_int_equal(m.hash_count, 0);
+	m = list_for(FLOW_OF_ALL_REGIONS, 7, 9);
+	assert_int_equal(m.hash_count, 3);
+	assert_memory_equal(m.hash, ((uint32_t[]){7, 8, 9}), 3 * sizeof(uint32_t));
+	node_stop(*state);
+}
+
+static void test_reply_when_the_list_is_the_largest_then_it_fits(void **state)
+{
+	struct flow_message m = {.id = UINT64_MAX,
+				 .is_reply = true,
+				 .is_list = true,
+				 .count_count = FLOW_QUERY_TOKENS_MAX,
+				 .hash_count = FLOW_QUERY_HASHES_MAX};
+	uint8_t buf[RECORD_VALUE_MAX];
+
+	(void)state;
+	for (size_t i = 0; i < FLOW_QUERY_HASHES_MAX; i++) {
+		m.count[i % FLOW_QUERY_TOKENS_MAX].is_known = true;
+		m.count[i % FLOW_QUERY_TOKENS_MAX].udp++;
+	}
+	assert_true(flow_message_encode(&m, buf, sizeof(buf)) > 0);
+}
+
 static void test_reply_when_a_drain_is_named_then_confirms_it_only_once_written(void **state)
 {
 	start_with_backend(*state);
@@ -152,9 +220,7 @@ static void test_count_when_replies_are_lost_or_pending_then_asks_again(void **s
 {
 	struct agent_backend_flows list[FLOW_QUERY_TOKENS_MAX + 1];
 	struct node_id peer = start_with_peer(*state);
-	struct flow_message reply = {.is_reply = true,
-				     .count_count = 1,
-				     .count[0] = {3, 2, true, FLOW_VACANT_FOR_ASKER}};
+	struct flow_message reply = {.is_reply = true, .count_count = 1, .count[0] = {3, 2, true}};
 
 	for (uint32_t i = 0; i <= FLOW_QUERY_TOKENS_MAX; i++)
 		list[i] = (struct agent_backend_flows){.node = peer, .token = i + 1};
@@ -173,14 +239,12 @@ static void test_count_when_replies_are_lost_or_pending_then_asks_again(void **s
 	reply.count_count = FLOW_QUERY_TOKENS_MAX;
 	receive(&(struct node_id){{7}}, &reply);	   /* not the node that was asked */
 	for (size_t i = 0; i < FLOW_QUERY_TOKENS_MAX; i++) /* the largest reply */
-		reply.count[i] =
-			(struct flow_count){UINT32_MAX, UINT32_MAX, true, FLOW_VACANT_FOR_ASKER};
+		reply.count[i] = (struct flow_count){UINT32_MAX, UINT32_MAX, true};
 	receive(&peer, &reply);
 	go_on(0);
 	assert_true(is_counted);
 	assert_int_equal(list[0].count.tcp, UINT32_MAX);
 	assert_int_equal(list[FLOW_QUERY_TOKENS_MAX].count.udp, 2);
-	assert_int_equal(list[FLOW_QUERY_TOKENS_MAX - 1].count.vacancy, FLOW_VACANT_FOR_ASKER);
 	node_stop(*state);
 }
 
@@ -396,6 +460,8 @@ static void test_recent_when_connections_prove_unserved_then_the_share_follows(v
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		CASE(test_reply_when_a_list_is_wanted_then_has_the_scope_and_range),
+		cmocka_unit_test(test_reply_when_the_list_is_the_largest_then_it_fits),
 		CASE(test_reply_when_asked_then_walks_once_and_writes_nothing),
 		CASE(test_reply_when_a_drain_is_named_then_confirms_it_only_once_written),
 		CASE(test_count_when_replies_are_lost_or_pending_then_asks_again),

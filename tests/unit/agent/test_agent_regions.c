@@ -4,99 +4,7 @@
 #define FAKE_STATE_DIR
 #define FAKE_REGIONS
 #include "edge/agent/flows/flows.h"
-#include "edge/model/region_summary.h"
-#include "gossip/core/regions/region.h"
-#include "tests/unit/agent/agent_fake.h"
-
-/* A region of up to four nodes with one backend each of the service dns. */
-struct far {
-	struct node_id id[4];
-	size_t count;
-	enum model_health_state health[4];
-	uint8_t key; /* of the first node's WireGuard; 0 = 1 */
-};
-
-static void id_of_key(uint8_t key, struct node_id *ret_id, uint8_t pub[NODE_PUB_BYTES])
-{
-	const uint8_t seed[SEAL_KEY_BYTES] = {key};
-	struct node_key *k;
-
-	assert_int_equal(node_key_from_seed(seed, &k), 0);
-	node_key_pub(k, pub);
-	node_id_of_pub(pub, ret_id);
-	node_key_free(k);
-}
-
-static struct far far_region(size_t count)
-{
-	struct far f = {.count = count};
-	uint8_t pub[NODE_PUB_BYTES];
-
-	for (size_t i = 0; i < count; i++) {
-		id_of_key((uint8_t)(60 + i), &f.id[i], pub);
-		f.health[i] = MODEL_HEALTH_PASSING;
-	}
-	return f;
-}
-
-static struct ip_addr v4(const char *text)
-{
-	struct ip_addr a;
-
-	assert_int_equal(ip_parse(text, &a), 0);
-	return a;
-}
-
-/* The bytes of its summary, and their hash. */
-static uint8_t *value_of(const char *region, const struct far *f, struct gossip_summary *s)
-{
-	struct summary_from_node node[4];
-	struct summary_from_backend backend[4];
-	struct model_node m[4];
-	struct model_backend b[4];
-	struct summary_from from = {.node = node, .backend = backend};
-	uint8_t hash[16], *value;
-	char text[32];
-
-	memset(m, 0, sizeof(m));
-	memset(b, 0, sizeof(b));
-	for (size_t i = 0; i < f->count; i++) {
-		snprintf(m[i].name, sizeof(m[i].name), "%s-%zu", region, i);
-		snprintf(m[i].region, sizeof(m[i].region), "%s", region);
-		snprintf(text, sizeof(text), "10.90.%u.%zu", region[0], i + 1);
-		m[i].mesh_addr = v4(text);
-		m[i].is_edge = m[i].has_forwarder = m[i].knows_shares = true;
-		memset(m[i].wg_pub, !i && f->key ? f->key : (int)i + 1, sizeof(m[i].wg_pub));
-		m[i].wg_addr = v4("10.1.0.1");
-		m[i].wg_port = 51820;
-		snprintf(b[i].service, sizeof(b[i].service), "dns");
-		b[i].addr = m[i].mesh_addr;
-		b[i].port = 53;
-		b[i].weight = 100;
-		b[i].token = (uint32_t)i + 7;
-		model_check_default(MODEL_CHECK_TCP, &b[i].check);
-		node[from.node_count++] = (struct summary_from_node){f->id[i], &m[i], NULL, 0};
-		backend[from.backend_count++] = (struct summary_from_backend){
-			.id = f->id[i], .backend = &b[i], .health = f->health[i]};
-	}
-	assert_int_equal(summary_encode(&from, SUMMARY_VALUE_MAX, &value, &s->len), 0);
-	node_key_signer(current->key).hash(NULL, value, s->len, hash);
-	memcpy(s->version.hash, hash, sizeof(s->version.hash));
-	return value;
-}
-
-/* Under version `marks`, as it comes out of the core. */
-static void tell(const char *region, const struct far *f, uint64_t marks)
-{
-	struct gossip_summary s = {.version = {.lives = 100, .marks = marks}};
-	uint8_t *value = value_of(region, f, &s);
-
-	snprintf(s.region, sizeof(s.region), "%s", region);
-	s.value = value;
-	assert_int_equal(gossip_core_load_summary(current->core, &s), 0);
-	pump();
-	free(value);
-}
+#include "tests/unit/agent/far_region.h"
 
 static void tell_region(const char *name, bool is_dead, const struct node_id *down)
 {
@@ -107,18 +15,6 @@ static void tell_region(const char *name, bool is_dead, const struct node_id *do
 	if (down)
 		memcpy(g.down[0], down->b, sizeof(g.down[0]));
 	agent_event(&ev, current->agent);
-}
-
-static void add_dns(void)
-{
-	struct model_service s = {.name = "dns", .vip_count = 1, .port_count = 1};
-
-	s.vip[0] = v4("198.51.100.53");
-	s.port[0].l4_proto = IPPROTO_UDP;
-	s.port[0].ports = (struct ip_port_range){53, 53};
-	answer.is_in = false;
-	agent_service_add(current->agent, &s, on_answer, NULL);
-	expect(0, "");
 }
 
 /* How many backends the routes of dns use. */
@@ -595,78 +491,12 @@ static void test_node_rm_when_live_nodes_do_not_answer_then_refused(void **state
 	node_stop(*state);
 }
 
-static bool remembers_owners(void)
-{
-	struct plan_prev prev;
-
-	agent_ops_refresh(current->agent);
-	assert_int_equal(plan_prev_digest(current->agent->maps->plan, "dns", 4,
-					  (struct ip_port_range){0}, &prev),
-			 0);
-	return prev.row_count != 0;
-}
-
-static bool has_asked_for_flows(void)
-{
-	struct flow_message m;
-
-	return direct.count && !flow_message_decode(direct.payload, direct.len, &m) && !m.is_reply;
-}
-
-static void answer_vacancy(const struct node_id *from, enum flow_vacancy vacancy)
-{
-	uint8_t buf[GOSSIP_DIRECT_MAX];
-	struct flow_message m;
-
-	direct.count = 0;
-	now_ms += 2000;
-	turn_until(has_asked_for_flows);
-	assert_int_equal(flow_message_decode(direct.payload, direct.len, &m), 0);
-	m = (struct flow_message){.id = m.id,
-				  .is_reply = true,
-				  .count_count = 1,
-				  .count[0] = {.is_known = true, .vacancy = vacancy}};
-	agent_flows_recv(current->agent, from, &direct.to, buf,
-			 (size_t)flow_message_encode(&m, buf, sizeof(buf)));
-	fake_clock_turn(&current->uv);
-}
-
-static void
-test_failback_when_far_flows_entered_elsewhere_then_only_a_new_edge_seeks_them(void **state)
-{
-	struct model_backend local = backend("dns", "10.80.0.1", 53);
-	struct far nyc = far_region(1);
-
-	node_ready(*state);
-	add_dns();
-	tell("nyc", &nyc, 1);
-	assert_int_equal(used(), 1);
-	add_backend(&local, 0, "");
-	assert_true(remembers_owners());
-	answer_vacancy(&nyc.id[0], FLOW_VACANT_FOR_ASKER);
-	assert_true(remembers_owners());
-	now_ms += PLAN_PREV_MS;
-	agent_backend_drain(current->agent, "dns/10.80.0.1:53", true, &by_me, on_answer, NULL);
-	expect(0, "");
-	agent_ops_refresh(current->agent);
-	now_ms += 60000;
-	agent_backend_drain(current->agent, "dns/10.80.0.1:53", false, &by_me, on_answer, NULL);
-	expect(0, "");
-	assert_true(remembers_owners());
-	answer_vacancy(&nyc.id[0], FLOW_OCCUPIED);
-	assert_true(remembers_owners());
-	answer_vacancy(&nyc.id[0], FLOW_VACANT_FOR_ASKER);
-	assert_false(remembers_owners());
-	node_stop(*state);
-}
-
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(test_summary_when_it_comes_then_its_ways_are_routes_until_the_next_one),
-		CASE(test_failback_when_far_flows_entered_elsewhere_then_only_a_new_edge_seeks_them),
 		CASE(test_prefix_when_its_only_backend_flaps_then_its_route_is_damped),
 		CASE(test_prefix_when_two_contain_a_vip_then_bgp_is_asked_for_the_longer),
 		CASE(test_region_when_nodes_or_all_of_it_fall_then_words_first_and_routes_follow),

@@ -140,35 +140,49 @@ static void test_take_when_an_entry_is_in_this_state_then_it_counts_or_not(void 
 	}
 }
 
-static void test_take_when_a_search_could_find_a_flow_then_its_edge_is_noted(void **state)
+static void test_take_when_a_new_flow_could_be_taken_for_one_then_it_is_listed(void **state)
 {
 	static const struct {
-		uint8_t l4_proto;
+		uint8_t l4_proto, hash;
 		bool is_assured;
-		uint32_t state, silent_s, edge_idx, entered;
+		uint32_t state, silent_s, listed;
 	} rows[] = {
-		{IPPROTO_UDP, true, DP_FLOW_ANSWERED, DP_IDLE_UDP_S - 10, 2, 0x70},
-		{IPPROTO_UDP, true, DP_FLOW_ANSWERED, DP_IDLE_UDP_S + 10, 2, 0},
-		{IPPROTO_UDP, false, DP_FLOW_ANSWERED, DP_IDLE_UDP_NEW_S - 10, 2, 0x70},
-		{IPPROTO_UDP, false, DP_FLOW_ANSWERED, DP_IDLE_UDP_NEW_S + 10, 2, 0},
-		{IPPROTO_TCP, true, 0, 1000, 3, UINT32_MAX},
-		{IPPROTO_TCP, true, DP_FLOW_CLOSING, 0, 2, 0},
+		{IPPROTO_UDP, DP_HASH_5TUPLE, true, DP_FLOW_ANSWERED, DP_IDLE_UDP_S - 10, 1},
+		{IPPROTO_UDP, DP_HASH_5TUPLE, true, DP_FLOW_ANSWERED, DP_IDLE_UDP_S + 10, 0},
+		{IPPROTO_UDP, DP_HASH_SOURCE, false, DP_FLOW_ANSWERED, DP_IDLE_UDP_NEW_S - 10, 1},
+		{IPPROTO_UDP, DP_HASH_5TUPLE, false, DP_FLOW_ANSWERED, DP_IDLE_UDP_NEW_S + 10, 0},
+		{IPPROTO_TCP, DP_HASH_5TUPLE, true, 0, 1000, 0},
+		{IPPROTO_TCP, DP_HASH_SOURCE, true, 0, 1000, 1},
+		{IPPROTO_TCP, DP_HASH_SOURCE, true, DP_FLOW_CLOSING, 0, 0},
 	};
+	struct census_list *l = &census->list;
+	struct ip_addr vip;
 
 	(void)state;
 	need_maps();
-	census->edge_bits[2] = 0x70;
+	assert_int_equal(ip_parse("192.0.2.1", &vip), 0);
 	for (size_t i = 0; i < COUNT(rows); i++) {
 		struct dp_flow_rev_key k = key_of(rows[i].l4_proto, 1, 2);
 		struct dp_flow_rev r = entry_of(rows[i].state, rows[i].silent_s);
 
-		r.edge_idx = rows[i].edge_idx;
+		*l = (struct census_list){.is_wanted = true, .seed = {5, 6}, .region[2] = 0x71};
+		memcpy(r.vip, vip.b, sizeof(r.vip));
+		r.edge_idx = 2;
+		r.cport_be = 3; /* the client's own port and the VIP's differ from the key's */
+		r.vport_be = 4;
 		put_young(SETS - 1, !rows[i].is_assured, k, r);
 		if (rows[i].is_assured)
 			put_assured(k, r);
-		backend->entered = 0;
+		backend->is_by_source = rows[i].hash == DP_HASH_SOURCE;
 		take();
-		assert_int_equal(backend->entered, rows[i].entered);
+		assert_int_equal(l->count, rows[i].listed);
+		if (l->count) {
+			assert_int_equal(l->flow->region, 0x71);
+			assert_int_equal(l->flow->hash,
+					 (uint32_t)dp_flow_hash(l->seed, rows[i].hash, 4, k.client,
+								vip.b, 3, 4, rows[i].l4_proto));
+		}
+		free(l->flow);
 		(void)bpf_map_delete_elem(census->rev_fd, &k);
 	}
 }
@@ -238,7 +252,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(test_take_when_an_entry_is_in_this_state_then_it_counts_or_not),
-		CASE(test_take_when_a_search_could_find_a_flow_then_its_edge_is_noted),
+		CASE(test_take_when_a_new_flow_could_be_taken_for_one_then_it_is_listed),
 		CASE(test_take_when_entries_are_not_this_backends_then_none_counts),
 		CASE(test_take_when_sockets_are_gone_then_their_entries_do_not_count),
 	};

@@ -348,26 +348,67 @@ static uint32_t ask(struct edge *g)
 	struct route_backend backend[N];
 	struct route_plan *routes;
 	struct route_view view;
-	uint32_t sought, svc_idx;
+	uint32_t sought;
 
 	see(g, backend, &view);
 	assert_int_equal(route_compute(&view, &routes), 0);
 	g->now_ms += 60000;
-	sought = plan_vacancy_ask(g->s, &view, routes->entry, g->now_ms, &svc_idx);
+	sought = plan_distant_ask(g->s, &view, routes->entry, g->now_ms, 0).nodes;
 	route_free(routes);
 	return sought;
 }
 
-static void answer(struct edge *g, uint32_t nodes)
+static void answer(struct edge *g, uint32_t listed_nodes, uint32_t unlisted_nodes)
 {
-	static uint32_t occupied[DP_SVC_MAX];
+	static uint32_t listed[DP_SVC_MAX], unlisted[DP_SVC_MAX];
+	uint32_t idx = plan_svc_idx(g->s, "dns", 4, (struct ip_port_range){0});
 
-	occupied[plan_svc_idx(g->s, "dns", 4, (struct ip_port_range){0})] = nodes;
-	plan_vacancy_answer(g->s, occupied);
+	listed[idx] = listed_nodes;
+	unlisted[idx] = unlisted_nodes;
+	plan_distant_answer(g->s, listed, unlisted);
 	step(g, 0);
 }
 
-static void test_vacancy_when_a_far_owner_has_no_flow_then_only_it_is_forgotten(void **state)
+static void test_distant_when_a_list_has_flows_then_it_is_renewed_for_a_while(void **state)
+{
+	static struct edge g;
+	uint64_t changed_ms;
+
+	(void)state;
+	fail_back(&g, IPPROTO_UDP);
+	assert_int_not_equal(ask(&g), 0);
+	answer(&g, bits_of(&g, 1), 0);
+	changed_ms = g.now_ms;
+	assert_int_equal(flows_leading_to(&g, 1) + flows_leading_to(&g, 2), 0);
+	while (g.now_ms < changed_ms + PLAN_PREV_MS - 400000) {
+		g.now_ms += 240000;
+		assert_int_equal(ask(&g) & bits_of(&g, 1), bits_of(&g, 1));
+		answer(&g, bits_of(&g, 1), 0);
+	}
+	g.now_ms += PLAN_PREV_MS;
+	assert_int_equal(ask(&g), 0);
+	answer(&g, 0, 0);
+	assert_false(plan_distant_is_due(g.s, UINT64_MAX));
+	plan_state_free(g.s);
+}
+
+static void test_distant_when_the_region_has_no_owner_then_nobody_is_asked(void **state)
+{
+	static struct edge g;
+
+	(void)state;
+	fail_back(&g, IPPROTO_UDP);
+	g.has[2] = g.has[3] = false;
+	step(&g, 60000);
+	g.has[0] = false;
+	step(&g, 60000);
+	g.has[0] = true;
+	step(&g, 60000);
+	assert_int_equal(ask(&g), 0);
+	plan_state_free(g.s);
+}
+
+static void test_distant_when_an_owner_has_sent_its_list_then_only_it_is_forgotten(void **state)
 {
 	static struct edge g;
 	uint32_t second, third;
@@ -378,19 +419,19 @@ static void test_vacancy_when_a_far_owner_has_no_flow_then_only_it_is_forgotten(
 	second = flows_leading_to(&g, 2);
 	third = flows_leading_to(&g, 3);
 	assert_int_equal(ask(&g), bits_of(&g, 0) | bits_of(&g, 1) | bits_of(&g, 2));
-	answer(&g, bits_of(&g, 1));
+	answer(&g, 0, bits_of(&g, 1));
 	assert_int_equal(flows_leading_to(&g, 1), 0);
 	assert_int_equal(flows_leading_to(&g, 2), second);
 	assert_int_not_equal(ask(&g), 0);
-	answer(&g, 0);
+	answer(&g, 0, 0);
 	assert_int_equal(flows_leading_to(&g, 2), 0);
 	assert_int_equal(flows_leading_to(&g, 3), third);
-	assert_false(plan_vacancy_is_due(g.s, UINT64_MAX));
+	assert_false(plan_distant_is_due(g.s, UINT64_MAX));
 	plan_state_free(g.s);
 }
 
 /* Flows may have begun on the far backends after the question. */
-static void test_vacancy_when_rows_change_before_the_answer_then_it_is_ignored(void **state)
+static void test_distant_when_rows_change_before_the_answer_then_it_is_ignored(void **state)
 {
 	static struct edge g;
 
@@ -401,12 +442,12 @@ static void test_vacancy_when_rows_change_before_the_answer_then_it_is_ignored(v
 	step(&g, 10);
 	g.has[2] = true;
 	step(&g, 10);
-	answer(&g, 0);
+	answer(&g, 0, 0);
 	assert_int_equal(flows_leading_to(&g, 1) + flows_leading_to(&g, 2), FLOWS);
 	plan_state_free(g.s);
 }
 
-static void test_vacancy_when_new_flows_start_no_search_then_nobody_is_asked(void **state)
+static void test_distant_when_new_flows_start_no_search_then_nobody_is_asked(void **state)
 {
 	static struct edge g;
 
@@ -434,10 +475,12 @@ int main(void)
 		cmocka_unit_test(
 			test_workers_when_backends_fail_or_drain_then_their_nodes_are_listed),
 		cmocka_unit_test(
-			test_vacancy_when_a_far_owner_has_no_flow_then_only_it_is_forgotten),
+			test_distant_when_an_owner_has_sent_its_list_then_only_it_is_forgotten),
 		cmocka_unit_test(
-			test_vacancy_when_rows_change_before_the_answer_then_it_is_ignored),
-		cmocka_unit_test(test_vacancy_when_new_flows_start_no_search_then_nobody_is_asked),
+			test_distant_when_rows_change_before_the_answer_then_it_is_ignored),
+		cmocka_unit_test(test_distant_when_a_list_has_flows_then_it_is_renewed_for_a_while),
+		cmocka_unit_test(test_distant_when_the_region_has_no_owner_then_nobody_is_asked),
+		cmocka_unit_test(test_distant_when_new_flows_start_no_search_then_nobody_is_asked),
 		cmocka_unit_test(test_diff_when_back_in_touch_then_own_rows_name_the_other_workers),
 		cmocka_unit_test(
 			test_workers_when_only_a_drained_backend_is_reached_then_it_is_searched_first),

@@ -1,0 +1,200 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Lets rows forget the earlier owners in other regions that have listed their flows. edge/plan/plan.h has the rules. */
+#include <netinet/in.h>
+#include <sys/param.h>
+
+#include "bpf/abi/dp_hash.h"
+#include "edge/plan/internal.h"
+
+#define FIRST_ASK_MS 200  /* the region's other edges follow a change within this time */
+#define ASK_AGAIN_MS 1000 /* plus a quarter of the time since the change */
+#define ASK_OFTEN_MS 5000 /* the longest interval while clients may return */
+#define ARRIVAL_MS                                                                                 \
+	30000 /* the default interval between two BGP advertisements (RFC 4271, section 10) */
+#define TOGETHER_MS 1000 /* an undrain changes the rows and the announcement within this time */
+
+/* A SYN starts a search only with hash=source. */
+static bool searches_for_new_flows(const struct model_service *s)
+{
+	for (size_t i = 0; s->hash != DP_HASH_PACKET && i < s->port_count; i++)
+		if (s->port[i].l4_proto != IPPROTO_TCP || s->hash == DP_HASH_SOURCE)
+			return true;
+	return false;
+}
+
+bool plan_is_distant(const struct route_view *view, const struct route_choice *c, uint32_t nodes)
+{
+	struct plan_loser loser = plan_loser_of(view, &view->backend[c->backend_idx]);
+
+	return c->why != ROUTE_OTHER_FAMILY && loser.bits && !loser.is_near &&
+	       !(loser.bits & ~nodes);
+}
+
+static bool has_distant(const struct plan_work *w, const struct route_entry *e, uint32_t nodes)
+{
+	for (size_t i = 0; nodes && i < e->choice_count; i++)
+		if (plan_is_distant(w->view, &e->choice[i], nodes))
+			return true;
+	return false;
+}
+
+/* A table without an owner in this region depends on other regions anyway. */
+static bool spans_regions(const struct plan_work *w, const struct route_entry *e)
+{
+	bool has_near = false, has_far = false;
+
+	for (size_t k = 0; k < e->used_count && !has_near; k++)
+		has_near = plan_is_near(w->view, &w->view->node[e->used_node[k]]);
+	for (size_t i = 0; i < e->choice_count && !has_far; i++)
+		has_far = !plan_is_near(w->view, route_node_of(w->view, &e->choice[i]));
+	return has_near && has_far;
+}
+
+static uint32_t sought_nodes(const struct plan_work *w, const struct route_entry *e,
+			     const struct plan_svc_ent *svc)
+{
+	uint32_t sought = 0;
+
+	if (svc->forget_ms == UINT64_MAX || !spans_regions(w, e))
+		return 0;
+	for (uint32_t i = 0; i < svc->rows->count; i++) {
+		union plan_row r = plan_row_at(svc->rows, i);
+
+		sought |= r.row.formers | plan_loser_at(w, r.row.prev).bits;
+	}
+	return sought;
+}
+
+void plan_distant_follow(const struct plan_work *w, const struct route_entry *e,
+			 const struct plan_svc_ent *old, struct plan_svc_ent *next)
+{
+	struct plan_distant *d = &next->distant;
+
+	if (!next->rows || !searches_for_new_flows(&w->view->service[e->service_idx]))
+		return;
+	if (old && old->rows == next->rows && old->distant.changed_ms) {
+		*d = old->distant;
+		d->is_answered = false;
+	} else {
+		*d = (struct plan_distant){.sought = sought_nodes(w, e, next),
+					   .listed = old ? old->distant.listed : 0,
+					   .changed_ms = w->now_ms};
+	}
+	d->named_ms = !has_distant(w, e, d->sought)  ? 0
+		      : old && old->distant.named_ms ? old->distant.named_ms
+						     : w->now_ms;
+	if (has_distant(w, e, d->listed))
+		next->value.flags |= DP_SVC_DISTANT;
+	else
+		d->listed = 0;
+	if (!d->named_ms && !d->listed)
+		d->ask_ms = 0;
+	else if (!d->ask_ms)
+		d->ask_ms = w->now_ms + FIRST_ASK_MS;
+}
+
+void plan_distant_forget(const struct plan_work *w, const struct route_entry *e, uint32_t unlisted,
+			 union plan_row *r)
+{
+	struct plan_loser prev = plan_loser_at(w, r->row.prev);
+	uint32_t kept = 0;
+
+	if (r->past.prev_s == PLAN_WHILE_CUT)
+		return; /* flows still begin on the substitute */
+	if (!prev.is_near && (prev.bits & ~unlisted))
+		r->row.prev = 0;
+	if (!r->row.formers)
+		return;
+	for (const struct route_choice *c = e->choice; c < e->choice + e->choice_count; c++) {
+		const struct route_node *n = route_node_of(w->view, c);
+		uint32_t bits = dp_former_bits(plan_node_num(&n->id));
+
+		if (!(bits & ~r->row.formers) && (!(bits & ~unlisted) || plan_is_near(w->view, n)))
+			kept |= bits;
+	}
+	r->row.formers = kept;
+}
+
+bool plan_distant_is_due(const struct plan_state *s, uint64_t now_ms)
+{
+	for (size_t i = 0; i < s->svc_count; i++)
+		if (s->svc[i].distant.ask_ms && s->svc[i].distant.ask_ms <= now_ms)
+			return true;
+	return false;
+}
+
+/* A full backend hands flows over to nodes that no row names. */
+static bool has_limit(const struct route_view *view, const struct route_entry *e)
+{
+	for (const struct route_choice *c = e->choice; c < e->choice + e->choice_count; c++)
+		if (view->backend[c->backend_idx].backend.intake.max_conns)
+			return true;
+	return false;
+}
+
+static bool are_clients_arriving(const struct plan_distant *d, uint64_t now_ms,
+				 uint64_t announced_ms)
+{
+	if (!d->named_ms || !announced_ms)
+		return false;
+	if (announced_ms == UINT64_MAX)
+		return now_ms < d->named_ms + ARRIVAL_MS;
+	return announced_ms + TOGETHER_MS > d->named_ms && now_ms < announced_ms + ARRIVAL_MS;
+}
+
+struct plan_question plan_distant_ask(struct plan_state *s, const struct route_view *view,
+				      const struct route_entry *e, uint64_t now_ms,
+				      uint64_t announced_ms)
+{
+	const struct model_service *service = &view->service[e->service_idx];
+	const struct plan_svc_ent *svc =
+		plan_find_svc(s, &(struct plan_svc_key){service->name, e->family, e->part});
+	struct plan_distant *d = svc ? &s->svc[svc - s->svc].distant : NULL;
+	struct plan_question q = {0};
+	uint64_t wait_ms;
+
+	if (!d)
+		return q;
+	d->is_asked = d->ask_ms && d->ask_ms <= now_ms;
+	if (!d->is_asked)
+		return q;
+	q.is_about_all_regions = announced_ms && now_ms - MIN(announced_ms, now_ms) < PLAN_PREV_MS;
+	q.is_early = are_clients_arriving(d, now_ms, announced_ms);
+	wait_ms = ASK_AGAIN_MS + (now_ms - d->changed_ms) / 4;
+	d->ask_ms = now_ms + (q.is_about_all_regions ? MIN(wait_ms, ASK_OFTEN_MS) : wait_ms);
+	if (!d->named_ms && (now_ms - d->changed_ms) / 1000 >= plan_formers_s(service))
+		d->listed = 0;
+	else
+		q.nodes = has_limit(view, e) ? UINT32_MAX : d->sought | d->listed;
+	return q;
+}
+
+void plan_distant_kept(const struct plan_state *s, const uint32_t unlisted[DP_SVC_MAX],
+		       uint32_t ret_kept[DP_SVC_MAX])
+{
+	for (const struct plan_svc_ent *svc = s->svc; svc < s->svc + s->svc_count; svc++)
+		ret_kept[svc->idx] = svc->distant.listed &
+				     (svc->distant.is_asked ? unlisted[svc->idx] : UINT32_MAX);
+}
+
+bool plan_distant_answer(struct plan_state *s, const uint32_t listed[DP_SVC_MAX],
+			 const uint32_t unlisted[DP_SVC_MAX])
+{
+	bool is_changed = false;
+
+	for (struct plan_svc_ent *svc = s->svc; svc < s->svc + s->svc_count; svc++) {
+		struct plan_distant *d = &svc->distant;
+
+		if (!d->is_asked)
+			continue;
+		d->is_asked = false;
+		d->is_answered = d->named_ms != 0;
+		d->listed = listed[svc->idx];
+		d->unlisted = unlisted[svc->idx];
+		if (!d->is_answered && d->listed)
+			continue;
+		svc->forget_ms = 0;
+		is_changed = true;
+	}
+	return is_changed;
+}

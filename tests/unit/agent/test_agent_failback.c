@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* After a failback: which lists of a distant backend's flows let the rows forget it, and what dp_distant then holds. */
+#define FAKE_STATE_DIR
+#define FAKE_REGIONS
+#include "bpf/abi/dp_hash.h"
+#include "edge/agent/flows/flows.h"
+#include "tests/unit/agent/far_region.h"
+
+#define LISTED (maps->set[MAPW_DISTANT])
+
+static struct far nyc;
+
+static void fail_back(struct node *n, uint64_t after_ms)
+{
+	struct model_backend local = backend("dns", "10.80.0.1", 53);
+
+	nyc = far_region(1);
+	node_ready(n);
+	add_dns();
+	tell("nyc", &nyc, 1);
+	agent_ops_refresh(current->agent);
+	now_ms += after_ms;
+	add_backend(&local, 0, "");
+	agent_ops_refresh(current->agent);
+}
+
+static bool remembers_owners(void)
+{
+	struct plan_prev prev;
+
+	agent_ops_refresh(current->agent);
+	assert_int_equal(plan_prev_digest(current->agent->maps->plan, "dns", 4,
+					  (struct ip_port_range){0}, &prev),
+			 0);
+	return prev.row_count != 0;
+}
+
+static bool consults_list(void)
+{
+	uint32_t idx =
+		plan_svc_idx(current->agent->maps->plan, "dns", 4, (struct ip_port_range){0});
+
+	agent_ops_refresh(current->agent);
+	return maps->svc[idx].flags & DP_SVC_DISTANT;
+}
+
+static struct flow_message asked;
+
+static bool has_asked(void)
+{
+	return direct.count && !flow_message_decode(direct.payload, direct.len, &asked) &&
+	       !asked.is_reply;
+}
+
+static void await_query(uint64_t after_ms)
+{
+	direct.count = 0;
+	now_ms += after_ms;
+	turn_until(has_asked);
+}
+
+/* The backend has `flows` flows. The reply has the hashes 1 to `hashes`. */
+static void reply(bool is_list, uint32_t flows, uint32_t hashes)
+{
+	struct flow_message m = {.id = asked.id,
+				 .is_reply = true,
+				 .is_list = is_list,
+				 .count_count = 1,
+				 .count[0] = {.is_known = true, .udp = flows},
+				 .hash_count = hashes};
+	uint8_t buf[GOSSIP_DIRECT_MAX];
+
+	for (uint32_t i = 0; i < hashes; i++)
+		m.hash[i] = i + 1;
+	direct.count = 0;
+	agent_flows_recv(current->agent, &nyc.id[0], &direct.to, buf,
+			 (size_t)flow_message_encode(&m, buf, sizeof(buf)));
+	fake_clock_turn(&current->uv);
+}
+
+static void list(uint32_t flows)
+{
+	await_query(6000);
+	reply(true, flows, flows);
+}
+
+static void test_list_when_it_arrives_then_it_replaces_the_rows_owner_until_empty(void **state)
+{
+	fail_back(*state, PLAN_PREV_MS);
+	assert_true(remembers_owners());
+	list(3);
+	assert_int_equal(asked.scope, FLOW_OF_ASKERS_REGION);
+	assert_false(remembers_owners());
+	assert_true(consults_list());
+	assert_int_equal(LISTED.count, 3);
+	assert_int_equal(LISTED.value[0], dp_former_bits(plan_node_num(&nyc.id[0])));
+	list(1);
+	assert_int_equal(LISTED.count, 1);
+	list(0);
+	assert_int_equal(LISTED.count, 0);
+	assert_false(consults_list());
+	node_stop(*state);
+}
+
+static void test_list_when_it_is_missing_or_too_long_then_nothing_is_forgotten(void **state)
+{
+	fail_back(*state, PLAN_PREV_MS);
+	await_query(6000);
+	reply(false, 0, 0); /* an older release */
+	assert_true(remembers_owners());
+	await_query(6000);
+	reply(true, DP_DISTANT_MAX + 1, 0);
+	assert_true(remembers_owners());
+	list(33); /* the map of this test holds 32 */
+	assert_true(remembers_owners());
+	list(2);
+	assert_false(remembers_owners());
+	await_query(6000);
+	reply(false, 0, 0);
+	assert_true(consults_list());
+	assert_int_equal(LISTED.count, 2);
+	node_stop(*state);
+}
+
+static void test_list_when_a_range_is_incomplete_then_the_owner_stays(void **state)
+{
+	fail_back(*state, PLAN_PREV_MS);
+	for (uint32_t hashes = 0; hashes <= 5; hashes += 5) {
+		assert_true(remembers_owners());
+		await_query(6000);
+		reply(true, 5, 0);
+		turn_until(has_asked);
+		assert_int_equal(asked.last_hash, UINT32_MAX);
+		reply(true, 5, hashes);
+	}
+	assert_false(remembers_owners());
+	assert_int_equal(LISTED.count, 5);
+	node_stop(*state);
+}
+
+static void test_list_when_the_edge_has_just_announced_then_clients_get_time_to_arrive(void **state)
+{
+	fail_back(*state, 0);
+	list(1);
+	assert_int_equal(asked.scope, FLOW_OF_ALL_REGIONS);
+	assert_true(remembers_owners());
+	now_ms += 30000;
+	list(1);
+	assert_false(remembers_owners());
+	node_stop(*state);
+}
+
+static void test_list_when_the_edge_announced_before_the_failback_then_it_counts(void **state)
+{
+	fail_back(*state, 2000);
+	list(1);
+	assert_false(remembers_owners());
+	node_stop(*state);
+}
+
+#define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		CASE(test_list_when_it_arrives_then_it_replaces_the_rows_owner_until_empty),
+		CASE(test_list_when_it_is_missing_or_too_long_then_nothing_is_forgotten),
+		CASE(test_list_when_a_range_is_incomplete_then_the_owner_stays),
+		CASE(test_list_when_the_edge_has_just_announced_then_clients_get_time_to_arrive),
+		CASE(test_list_when_the_edge_announced_before_the_failback_then_it_counts),
+	};
+
+	return cmocka_run_group_tests_name("agent_failback", tests, setup_net, NULL);
+}
