@@ -12,7 +12,6 @@
 
 #include "bpf/lib/dp_csum.h"
 #include "bpf/lib/dp_encap.h"
-#include "bpf/lib/dp_quote.h"
 #include "bpf/lib/dp_work.h"
 
 #define DP_IP4_DF 0x4000u

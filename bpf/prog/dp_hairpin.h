@@ -8,7 +8,6 @@
 #define DP_HAIRPIN_H
 
 #include "bpf/edge/dp_share.h"
-#include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_nat.h"
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/worker/dp_own.h"

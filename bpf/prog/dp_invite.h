@@ -8,7 +8,6 @@
 #define DP_INVITE_H
 
 #include "bpf/abi/dp_invite_abi.h"
-#include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_lookup.h"
 #include "bpf/lib/dp_work.h"
 

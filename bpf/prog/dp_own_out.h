@@ -17,17 +17,13 @@
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_frag_table.h"
 #include "bpf/lib/dp_lookup.h"
-#include "bpf/lib/dp_site.h"
-#include "bpf/lib/dp_split.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/lib/dp_xlat.h"
 #include "bpf/prog/dp_hairpin.h"
 #include "bpf/worker/dp_deliver.h"
 #include "bpf/worker/dp_entry.h"
 #include "bpf/worker/dp_own.h"
-#include "bpf/worker/dp_path_probe.h"
 #include "bpf/worker/dp_probe.h"
-#include "bpf/worker/dp_reply.h"
 
 /* Enters the source of a packet that this edge has forwarded from an inner network. The route back must lead to the packet's
  * interface, so that a forged address diverts nobody's replies. */

@@ -3,7 +3,6 @@
 #ifndef DP_TC_MESH_H
 #define DP_TC_MESH_H
 
-#include "bpf/edge/dp_edge.h"
 #include "bpf/edge/dp_frag_edge.h"
 #include "bpf/edge/dp_icmp_edge.h"
 #include "bpf/edge/dp_ptb.h"
@@ -23,11 +22,9 @@
 #include "bpf/prog/dp_ping.h"
 #include "bpf/prog/dp_xdp_decap.h"
 #include "bpf/prog/dp_xlat_in.h"
-#include "bpf/worker/dp_deliver.h"
 #include "bpf/worker/dp_direct.h"
 #include "bpf/worker/dp_own.h"
 #include "bpf/worker/dp_probe.h"
-#include "bpf/worker/dp_relay.h"
 
 /* Reads the tunnel of dp_work.pkt into dp_work.tunnel. 0 or the reason to drop. */
 /* Work: reads pkt; changes tunnel. */

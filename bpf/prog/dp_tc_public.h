@@ -20,7 +20,6 @@
 #include "bpf/prog/dp_tc_site.h"
 #include "bpf/worker/dp_deliver.h"
 #include "bpf/worker/dp_direct.h"
-#include "bpf/worker/dp_reply.h"
 
 /* What a verdict says: DP_IS_ROW or DP_IS_BACKEND with *c filled in; or DP_GO: nothing usable, decide here. */
 static __always_inline enum dp_step dp_verdict_take(const struct dp_verdict *v, struct dp_choice *c)

@@ -14,7 +14,6 @@
 #include "bpf/edge/dp_xdp_encap.h"
 #include "bpf/edge/dp_xdp_pass.h"
 #include "bpf/lib/dp_count.h"
-#include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_see.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/prog/dp_xdp_decap.h"

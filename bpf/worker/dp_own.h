@@ -10,7 +10,6 @@
 #define DP_OWN_H
 
 #include "bpf/lib/dp_encap.h"
-#include "bpf/lib/dp_lookup.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/worker/dp_alias.h"
 #include "bpf/worker/dp_deliver.h"

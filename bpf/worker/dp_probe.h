@@ -16,7 +16,6 @@
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_lookup.h"
 #include "bpf/lib/dp_nat.h"
-#include "bpf/lib/dp_transit.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/worker/dp_alias.h"
 #include "bpf/worker/dp_conntrack_create.h"

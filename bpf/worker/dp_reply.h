@@ -12,7 +12,6 @@
 #include "bpf/lib/dp_error.h"
 #include "bpf/lib/dp_frag_table.h"
 #include "bpf/lib/dp_nat.h"
-#include "bpf/lib/dp_site.h"
 #include "bpf/lib/dp_split.h"
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/lib/dp_work.h"

@@ -10,7 +10,6 @@
 
 #include "bpf/lib/dp_transit.h"
 #include "bpf/lib/dp_uplink.h"
-#include "bpf/worker/dp_conntrack_create.h"
 
 /* The way of the SYN-ACK in dp_work.pkt, for dp_work.back.way. `state` is that of its flow. */
 /* Work: reads back. */

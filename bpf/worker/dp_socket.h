@@ -8,7 +8,6 @@
 #define DP_SOCKET_H
 
 #include "bpf/worker/dp_limit.h"
-#include "bpf/worker/dp_state.h"
 
 /* Names the socket that would get a packet from `remote` to `local`. Returns the size of the tuple. */
 static __always_inline __u32 dp_socket_name(struct bpf_sock_tuple *t, const void *remote,
