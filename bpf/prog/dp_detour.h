@@ -28,7 +28,6 @@ static __always_inline int dp_detour_takes(struct __sk_buff *skb, struct dp_work
 	struct dp_path_probe_note *note;
 	struct dp_flow_rev *r;
 	struct dp_frag *f;
-	__u32 ignored;
 
 	if (w->pkt.frag == DP_FRAG_LATER) {
 		dp_frag_key_set(w, DP_FRAG_WORKER_OUT);
@@ -39,7 +38,7 @@ static __always_inline int dp_detour_takes(struct __sk_buff *skb, struct dp_work
 	if (!dp_is_tcp_udp(&w->pkt) || (w->pkt.tcp_flags & (DP_TCP_SYN | DP_TCP_ACK)) == DP_TCP_SYN)
 		return 0;
 	dp_rev_key_at(&w->pkt, 1, 0, &w->rev_key);
-	r = dp_rev_find(&w->rev_key, &ignored);
+	r = dp_rev_find(&w->rev_key, 0);
 	if (r)
 		return !(r->state & DP_FLOW_DIRECT) && !dp_rev_is_stale(r, w->pkt.l4_proto) &&
 		       dp_slot_is(dp_local_get(r->slot), r->use_count) &&

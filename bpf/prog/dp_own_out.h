@@ -101,12 +101,11 @@ static __always_inline int dp_own_is_plain(const struct dp_work *w, const struct
 __noinline int dp_own_has_flow(void)
 {
 	struct dp_work *w = dp_work_get();
-	__u32 ignored;
 
 	if (!w || w->pkt.frag || !dp_is_midstream(&w->pkt))
 		return 0;
 	dp_fwd_key(&w->pkt, &w->fwd_key);
-	return !!dp_fwd_find(&w->fwd_key, &ignored);
+	return !!dp_fwd_find(&w->fwd_key, 0);
 }
 
 /* A distant worker lists a caller's flow by its alias, which dp_pick() has not seen. */

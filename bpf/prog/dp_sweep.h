@@ -100,9 +100,8 @@ __noinline int dp_sweep_count(void)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_flow_rev *r;
-	__u32 ignored;
 
-	r = w ? dp_rev_find(&w->rev_key, &ignored) : 0;
+	r = w ? dp_rev_find(&w->rev_key, 0) : 0;
 	if (!r || !dp_has_limit(dp_local_get(r->slot)) || !dp_limit_covers(&w->rev_key, r->state) ||
 	    !dp_rev_is_open(r, w->rev_key.l4_proto, 1))
 		return 0;

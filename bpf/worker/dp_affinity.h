@@ -138,11 +138,10 @@ __noinline int dp_affinity_relay(__u32 node_idx)
 	struct dp_work *w = dp_work_get();
 	struct dp_svc *svc = w ? dp_affinity_svc(w->choice.svc_idx) : 0;
 	struct dp_affinity *a;
-	__u32 ignored;
 
 	if (!svc)
 		return 0;
-	a = dp_affinity_find(w, w->pkt.src, svc, &ignored);
+	a = dp_affinity_find(w, w->pkt.src, svc, 0);
 	if (a && a->connections && dp_affinity_holds(a, svc))
 		return 0;
 	__builtin_memset(&w->affinity, 0, sizeof(w->affinity));
@@ -161,9 +160,8 @@ __noinline __u32 dp_affinity_where(void)
 	struct dp_svc *svc = w ? dp_affinity_svc(w->choice.svc_idx) : 0;
 	struct dp_affinity *a;
 	struct dp_local *l;
-	__u32 ignored;
 
-	a = svc ? dp_affinity_find(w, w->pkt.src, svc, &ignored) : 0;
+	a = svc ? dp_affinity_find(w, w->pkt.src, svc, 0) : 0;
 	if (!a)
 		return 0;
 	if (a->away_idx)

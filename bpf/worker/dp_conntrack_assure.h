@@ -51,12 +51,11 @@ static __noinline int dp_flow_assure(struct dp_work *w)
 {
 	struct dp_local *l = dp_local_get(w->rev.slot);
 	struct dp_flow_fwd *f;
-	__u32 ignored;
 
 	if (!l || dp_svc_is_loose(l->svc_idx))
 		return -1;
 	dp_fwd_key_back(w);
-	f = dp_fwd_find(&w->fwd_key, &ignored);
+	f = dp_fwd_find(&w->fwd_key, 0);
 	if (f && !dp_fwd_is_of(f, w))
 		return -1;
 	w->rev.proof = DP_REQUEST_DONE;

@@ -127,14 +127,13 @@ static __always_inline struct dp_flow_rev *dp_rev_of(struct dp_work *w, const st
 						     const struct dp_flow_fwd *f, __u32 is_assured)
 {
 	struct dp_flow_rev *r;
-	__u32 ignored;
 
 	dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
-	r = dp_rev_find(&w->rev_key, &ignored);
+	r = dp_rev_find(&w->rev_key, 0);
 	w->hop.is_restored = !r;
 	if (!r) {
 		dp_rev_restore(f->state, f->seen_s, is_assured);
-		r = dp_rev_find(&w->rev_key, &ignored);
+		r = dp_rev_find(&w->rev_key, 0);
 	}
 	return r && dp_rev_is_of(r, &w->pkt) ? r : 0;
 }

@@ -130,13 +130,12 @@ static __noinline void dp_flow_forget(struct dp_work *w, const struct dp_flow_fw
 {
 	struct dp_local *l = dp_local_get(f->slot);
 	struct dp_flow_rev *r = 0;
-	__u32 ignored;
 
 	if (!dp_flow_is_away(f) && dp_slot_is(l, f->use_count)) {
 		w->hop.cport_be = f->cport_be;
 		w->hop.bport_be = dp_backend_port(&w->pkt, l);
 		dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
-		r = dp_rev_find(&w->rev_key, &ignored);
+		r = dp_rev_find(&w->rev_key, 0);
 	}
 	dp_fwd_drop(&w->fwd_key);
 	if (!r || !dp_rev_is_of(r, &w->pkt))

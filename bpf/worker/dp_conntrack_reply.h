@@ -17,11 +17,9 @@
 static __noinline void dp_flow_tell(struct dp_work *w, __u32 is_query)
 {
 	struct dp_flow_fwd *f;
-	__u32 ignored;
 
 	dp_fwd_key_back(w);
-	f = is_query ? dp_young_find(&w->fwd_key, DP_YOUNG_FWD)
-		     : dp_fwd_find(&w->fwd_key, &ignored);
+	f = is_query ? dp_young_find(&w->fwd_key, DP_YOUNG_FWD) : dp_fwd_find(&w->fwd_key, 0);
 	if (f && dp_fwd_is_of(f, w))
 		f->state = w->rev.state;
 }

@@ -57,16 +57,21 @@ static __always_inline void *dp_entry_find(const void *key, const enum dp_young_
 	return entry;
 }
 
+/* Here and in dp_rev_find(), ret_is_assured may be NULL. */
 static __always_inline struct dp_flow_fwd *dp_fwd_find(const struct dp_flow_fwd_key *key,
 						       __u32 *ret_is_assured)
 {
-	return dp_entry_find(key, DP_YOUNG_FWD, ret_is_assured);
+	__u32 ignored;
+
+	return dp_entry_find(key, DP_YOUNG_FWD, ret_is_assured ?: &ignored);
 }
 
 static __always_inline struct dp_flow_rev *dp_rev_find(const struct dp_flow_rev_key *key,
 						       __u32 *ret_is_assured)
 {
-	return dp_entry_find(key, DP_YOUNG_REV, ret_is_assured);
+	__u32 ignored;
+
+	return dp_entry_find(key, DP_YOUNG_REV, ret_is_assured ?: &ignored);
 }
 
 static __always_inline void dp_back_set(struct dp_work *w, const struct dp_flow_rev *r)

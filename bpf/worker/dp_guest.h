@@ -27,10 +27,9 @@ static __always_inline int dp_guest_is_direct(struct dp_work *w, __u32 mark, __u
 	struct dp_flow_rev *r;
 	struct dp_client *c;
 	struct dp_local *l;
-	__u32 ignored;
 
 	dp_rev_key_at(&w->pkt, 0, 1, &w->rev_key);
-	r = dp_rev_find(&w->rev_key, &ignored);
+	r = dp_rev_find(&w->rev_key, 0);
 	if (r && !is_told && dp_ago_s(r->seen_s) <= DP_GUEST_S)
 		return 0;
 	if (r && dp_slot_is(dp_local_get(r->slot), r->use_count)) {

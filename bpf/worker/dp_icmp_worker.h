@@ -90,12 +90,11 @@ __noinline enum dp_step dp_icmp_worker_in(struct __sk_buff *skb)
 	struct dp_work *w = dp_work_get();
 	struct dp_flow_fwd *f;
 	struct dp_local *l;
-	__u32 ignored;
 
 	if (!w || dp_embed_tc(skb, 1) || !dp_addr_same(w->embed.dst, w->pkt.dst))
 		return DP_STOP(DP_R_ICMP_UNKNOWN, TC_ACT_SHOT);
 	dp_fwd_key(&w->embed, &w->fwd_key);
-	f = dp_fwd_find(&w->fwd_key, &ignored);
+	f = dp_fwd_find(&w->fwd_key, 0);
 	if ((!f || dp_flow_is_away(f)) && dp_icmp_is_searched(w, f))
 		return dp_icmp_search();
 	if (!f || dp_flow_is_away(f))
@@ -114,10 +113,9 @@ __noinline enum dp_step dp_icmp_worker_in(struct __sk_buff *skb)
 static __always_inline struct dp_flow_rev *dp_embed_back(struct dp_work *w, __u32 is_local)
 {
 	struct dp_flow_rev *r;
-	__u32 ignored;
 
 	dp_rev_key_at(&w->embed, 0, is_local, &w->rev_key);
-	r = dp_rev_find(&w->rev_key, &ignored);
+	r = dp_rev_find(&w->rev_key, 0);
 	/* An entry of a slot that is another backend's now is none. */
 	return r && dp_slot_is(dp_local_get(r->slot), r->use_count) ? r : 0;
 }

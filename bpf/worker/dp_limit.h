@@ -106,10 +106,7 @@ static __always_inline int dp_limit_covers(const struct dp_flow_rev_key *key, __
 /* The flow has just got its place. Another CPU may have ended the flow before that, and found no place to return. */
 static __always_inline enum dp_limit_answer dp_limit_verify(const struct dp_work *w)
 {
-	__u32 ignored;
-
-	if (!dp_limit_covers(&w->rev_key,
-			     dp_state_change(dp_rev_find(&w->rev_key, &ignored), 0, 0)))
+	if (!dp_limit_covers(&w->rev_key, dp_state_change(dp_rev_find(&w->rev_key, 0), 0, 0)))
 		dp_limit_release(w);
 	return DP_HAS_ROOM;
 }

@@ -82,7 +82,6 @@ __noinline int dp_outbound_as_service(const struct dp_local *l, __u32 shift)
 	struct dp_work *w = dp_work_get();
 	__u16 port = w ? bpf_ntohs(w->pkt.sport_be) - shift : 0;
 	struct dp_flow_fwd *f;
-	__u32 ignored;
 
 	if (!w || !l || dp_svc_at(w->back.vip, IPPROTO_UDP, bpf_htons(port)) != l->svc_idx ||
 	    dp_rule_shift(l, IPPROTO_UDP, port) != shift)
@@ -96,7 +95,7 @@ __noinline int dp_outbound_as_service(const struct dp_local *l, __u32 shift)
 	dp_outbound_fill(w, l, DP_FLOW_ANSWERED | DP_FLOW_CLAIMED);
 	/* A note would lead the replies to the worker that had the port before. */
 	dp_fwd_key_back(w);
-	f = dp_fwd_find(&w->fwd_key, &ignored);
+	f = dp_fwd_find(&w->fwd_key, 0);
 	if (f && dp_flow_is_away(f))
 		dp_fwd_drop(&w->fwd_key);
 	return 1;
@@ -152,10 +151,9 @@ static __always_inline enum dp_reason dp_outbound_begin(struct __sk_buff *skb, s
 static __always_inline enum dp_step dp_outbound_error(struct __sk_buff *skb, struct dp_work *w)
 {
 	struct dp_flow_rev *r;
-	__u32 ignored;
 
 	dp_outbound_key(&w->rev_key, &w->embed, 0);
-	r = dp_rev_find(&w->rev_key, &ignored);
+	r = dp_rev_find(&w->rev_key, 0);
 	if (!r)
 		return DP_IS_PASS;
 	dp_back_set(w, r);
@@ -194,14 +192,13 @@ __noinline enum dp_step dp_outbound_find(struct __sk_buff *skb)
 	struct dp_flow_rev *r;
 	struct dp_vip *own;
 	enum dp_reason rc;
-	__u32 ignored;
 
 	if (!w || w->pkt.frag == DP_FRAG_LATER)
 		return DP_IS_PASS;
 	if (dp_is_icmp(&w->pkt) && !w->pkt.frag && !dp_embed_tc(skb, 0))
 		return dp_outbound_error(skb, w);
 	dp_outbound_key(&w->rev_key, &w->pkt, 1);
-	r = dp_rev_find(&w->rev_key, &ignored);
+	r = dp_rev_find(&w->rev_key, 0);
 	/* A connection's last packets have no socket. Any other packet may come from another program that has the port now. */
 	if (!r || !dp_is_midstream(&w->pkt) || !dp_node_is_up(r->edge_idx))
 		s = dp_sender_find(skb, w);

@@ -127,7 +127,7 @@ __noinline enum dp_stand dp_outbound_holder(void)
 __noinline int dp_outbound_touch(__u32 is_sent, __u32 edge_idx)
 {
 	struct dp_work *w = dp_work_get();
-	__u32 is_assured, ignored, is_tcp, was, next;
+	__u32 is_assured, is_tcp, was, next;
 	struct dp_flow_origin *f;
 	struct dp_flow_rev *r;
 
@@ -136,7 +136,7 @@ __noinline int dp_outbound_touch(__u32 is_sent, __u32 edge_idx)
 		return 0;
 	w->rev = *r;
 	dp_fwd_key_back(w);
-	f = (void *)dp_fwd_find(&w->fwd_key, &ignored);
+	f = (void *)dp_fwd_find(&w->fwd_key, 0);
 	if (!f || f->port >> 16 != w->rev_key.bport_be || f->origin != dp_origin_put())
 		return 0;
 	is_tcp = w->pkt.l4_proto == IPPROTO_TCP;

@@ -34,8 +34,7 @@ DP_LRU_MAP(dp_path_probe, struct dp_flow_rev_key, struct dp_path_probe_note, 819
 /* Does a VIP's client own dp_work.rev_key? */
 static __always_inline int dp_path_probe_is_flow(struct dp_work *w)
 {
-	__u32 ignored;
-	struct dp_flow_rev *r = dp_rev_find(&w->rev_key, &ignored);
+	struct dp_flow_rev *r = dp_rev_find(&w->rev_key, 0);
 
 	return r && !(r->state & DP_FLOW_DIRECT);
 }
