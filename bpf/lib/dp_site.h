@@ -17,9 +17,7 @@ DP_ARRAY(dp_site, struct dp_site, 1);
 
 static __always_inline struct dp_site *dp_site_get(void)
 {
-	__u32 zero = 0;
-
-	return dp_has_site ? bpf_map_lookup_elem(&dp_site, &zero) : 0;
+	return dp_has_site ? dp_only_entry(&dp_site) : 0;
 }
 
 /* The Ethernet next hop towards another node, on a fabric or inside a site. 0: there is none. */

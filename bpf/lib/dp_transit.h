@@ -11,9 +11,7 @@ DP_MMAP_ARRAY(dp_transit, struct dp_transit, 1);
 
 static __always_inline struct dp_transit *dp_transit_get(void)
 {
-	__u32 zero = 0;
-
-	return bpf_map_lookup_elem(&dp_transit, &zero);
+	return dp_only_entry(&dp_transit);
 }
 
 static __always_inline struct dp_transit_peer *dp_transit_peer(__u32 node_idx)

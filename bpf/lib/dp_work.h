@@ -195,30 +195,22 @@ DP_PERCPU_ARRAY(dp_work, struct dp_work, 1);
 
 static __always_inline struct dp_work *dp_work_get(void)
 {
-	__u32 zero = 0;
-
-	return bpf_map_lookup_elem(&dp_work, &zero);
+	return dp_only_entry(&dp_work);
 }
 
 static __always_inline struct dp_host *dp_host_get(void)
 {
-	__u32 zero = 0;
-
-	return bpf_map_lookup_elem(&dp_host, &zero);
+	return dp_only_entry(&dp_host);
 }
 
 static __always_inline struct dp_self *dp_self_get(void)
 {
-	__u32 zero = 0;
-
-	return bpf_map_lookup_elem(&dp_self, &zero);
+	return dp_only_entry(&dp_self);
 }
 
 static __always_inline struct dp_ctl *dp_ctl_get(void)
 {
-	__u32 zero = 0;
-
-	return bpf_map_lookup_elem(&dp_ctl, &zero);
+	return dp_only_entry(&dp_ctl);
 }
 
 static __always_inline struct dp_svc *dp_svc_get(__u32 svc_idx)

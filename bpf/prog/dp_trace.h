@@ -23,9 +23,7 @@ DP_ARRAY(dp_trace_out, struct dp_trace, 1);
 
 static __always_inline struct dp_trace *dp_trace_get(void)
 {
-	__u32 zero = 0;
-
-	return bpf_map_lookup_elem(&dp_trace_out, &zero);
+	return dp_only_entry(&dp_trace_out);
 }
 
 /* Who gets it, now that this is known. */

@@ -27,9 +27,7 @@ const volatile __u32 dp_has_prev = 0;
 
 static __always_inline struct dp_room *dp_room_get(void)
 {
-	__u32 zero = 0;
-
-	return bpf_map_lookup_elem(&dp_room, &zero);
+	return dp_only_entry(&dp_room);
 }
 
 static __always_inline enum dp_move dp_move_now(void)
@@ -119,11 +117,10 @@ __noinline int dp_room_refuse(void)
 static __always_inline int dp_room_bars_syn(const struct dp_flow_fwd_key *key)
 {
 	struct dp_beat *beat;
-	__u32 zero = 0;
 
 	if (!dp_room_is_spent(key, DP_ROOM_SHARE))
 		return 0;
-	beat = bpf_map_lookup_elem(&dp_beat, &zero);
+	beat = dp_only_entry(&dp_beat);
 	return beat && bpf_ktime_get_ns() / 1000000000 <= beat->edgefwd_s + DP_SWEEPER_GONE_S;
 }
 
