@@ -131,9 +131,9 @@ static __always_inline void dp_fill_outer(void *ip, const __u32 family, const st
 	struct dp_gre *gre = ip + dp_ip_bytes(family);
 
 	if (family == 4)
-		dp_fill_ip4(ip, o->total, host->mesh_addr4, o->peer, DP_NH_GRE, o->ecn, o->is_df);
+		dp_fill_ip4(ip, o->total, host->mesh_addr4, o->peer, IPPROTO_GRE, o->ecn, o->is_df);
 	else
-		dp_fill_ip6(ip, o->total, host->mesh_addr6, o->peer, DP_NH_GRE, o->ecn);
+		dp_fill_ip6(ip, o->total, host->mesh_addr6, o->peer, IPPROTO_GRE, o->ecn);
 	gre->flags_be = bpf_htons(DP_GRE_FLAG_KEY | (o->seq ? DP_GRE_FLAG_SEQ : 0));
 	gre->proto_be = o->inner_proto_be;
 	gre->key_be = bpf_htonl(o->key);

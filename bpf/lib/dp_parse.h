@@ -28,14 +28,6 @@
 #define DP_OFF_MAX                                                                                 \
 	0x1ff /* no header starts beyond this many bytes; a packet whose does is dropped */
 
-/* Next header values; UAPI names only some of them. */
-#define DP_NH_HOP 0
-#define DP_NH_ROUTING 43
-#define DP_NH_FRAGMENT 44
-#define DP_NH_AUTH 51
-#define DP_NH_DEST 60
-#define DP_NH_GRE 47
-
 #define DP_TCP_FIN 0x01u
 #define DP_TCP_SYN 0x02u
 #define DP_TCP_RST 0x04u
@@ -198,15 +190,15 @@ static __always_inline enum dp_reason dp_parse_ext6(void *data, void *end, __u32
 
 		p->l4_proto = next;
 		p->l4_off = off;
-		if (next != DP_NH_HOP && next != DP_NH_ROUTING && next != DP_NH_FRAGMENT &&
-		    next != DP_NH_AUTH && next != DP_NH_DEST)
+		if (next != IPPROTO_HOPOPTS && next != IPPROTO_ROUTING &&
+		    next != IPPROTO_FRAGMENT && next != IPPROTO_AH && next != IPPROTO_DSTOPTS)
 			return 0;
 		if (i == DP_EXT_MAX || off > DP_OFF_MAX)
 			return DP_R_BAD_EXT_HEADER;
 		h = data + off;
 		if ((void *)(h + 8) > end)
 			return DP_R_BAD_EXT_HEADER;
-		if (next == DP_NH_FRAGMENT) {
+		if (next == IPPROTO_FRAGMENT) {
 			__u32 frag = (__u32)h[2] << 8 | h[3];
 
 			if (p->frag)
@@ -224,7 +216,7 @@ static __always_inline enum dp_reason dp_parse_ext6(void *data, void *end, __u32
 				p->l4_off = off;
 				return 0;
 			}
-		} else if (next == DP_NH_AUTH) {
+		} else if (next == IPPROTO_AH) {
 			off += (h[1] + 2u) * 4;
 		} else {
 			off += (h[1] + 1u) * 8;

@@ -65,7 +65,7 @@ static __always_inline enum dp_end dp_one_out_run(struct __sk_buff *skb)
 		return DP_OUT(DP_R_MESH_OUT_MARKED, TC_ACT_UNSPEC);
 	if (!w || !host || !dp_skb_is_ip(skb) || dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol))
 		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
-	if (w->pkt.l4_proto == DP_NH_GRE && dp_is_mesh_addr(host, w->pkt.src))
+	if (w->pkt.l4_proto == IPPROTO_GRE && dp_is_mesh_addr(host, w->pkt.src))
 		return DP_OUT(DP_R_GRE_UNMARKED, TC_ACT_SHOT);
 	ping = dp_ping_out(skb);
 	return ping == DP_GO ? dp_egress(skb, w, DP_ETH_BYTES, DP_REPLY_UPLINK) : dp_end_of(ping);

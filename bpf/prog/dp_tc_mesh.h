@@ -163,7 +163,7 @@ static __always_inline enum dp_end dp_mesh_in_run(struct __sk_buff *skb)
 	form = dp_ping_form(skb, &w->pkt);
 	if (form != DP_PING_NONE)
 		return dp_ping_answer(skb, form);
-	if (w->pkt.l4_proto != DP_NH_GRE)
+	if (w->pkt.l4_proto != IPPROTO_GRE)
 		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
 	out = dp_mesh_l2 ? DP_GO : dp_bypass_in(skb);
 	if (out == DP_GO && !dp_mesh_l2)
@@ -299,7 +299,7 @@ static __always_inline enum dp_end dp_mesh_out_run(struct __sk_buff *skb)
 	/* This program also runs on the machine's other tunnels. A test run has the index of lo. */
 	is_mesh =
 		!host || skb->ifindex == host->mesh_ifindex || skb->ifindex == DP_LOOPBACK_IFINDEX;
-	if (is_mesh && w->pkt.l4_proto == DP_NH_GRE)
+	if (is_mesh && w->pkt.l4_proto == IPPROTO_GRE)
 		return DP_OUT(DP_R_GRE_UNMARKED, TC_ACT_SHOT);
 	ping = is_mesh ? dp_ping_out(skb) : DP_GO;
 	return ping == DP_GO ? dp_egress(skb, w, dp_mesh_l2, DP_REPLY_MESH) : dp_end_of(ping);

@@ -83,7 +83,7 @@ __noinline int dp_site_in(struct __sk_buff *skb)
 	if (!host || !site || skb->ifindex != site->ifindex || skb->pkt_type > PACKET_BROADCAST)
 		return TC_ACT_UNSPEC;
 	if (!w || !dp_skb_is_ip(skb) || dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol) ||
-	    w->pkt.l4_proto != DP_NH_GRE || !dp_is_mesh_addr(host, w->pkt.dst) ||
+	    w->pkt.l4_proto != IPPROTO_GRE || !dp_is_mesh_addr(host, w->pkt.dst) ||
 	    !dp_gre_load(skb, w->pkt.l4_off, &w->tunnel))
 		return TC_ACT_UNSPEC;
 	/* Native XDP has renewed the lease already, unless the packet has a sequence word. */

@@ -35,7 +35,7 @@ static __always_inline int dp_fabric_outer(struct xdp_md *ctx, struct dp_work *w
 	struct dp_pkt outer;
 
 	if ((void *)(at + 1) > end || eth->h_proto != dp_eth_proto(family) ||
-	    !dp_parse_plain(data, end, family, &outer) || outer.l4_proto != DP_NH_GRE ||
+	    !dp_parse_plain(data, end, family, &outer) || outer.l4_proto != IPPROTO_GRE ||
 	    dp_ecn_in(eth + 1, family == 4) == DP_ECN_CE ||
 	    !dp_addr_same(outer.dst, family == 4 ? host->mesh_addr4 : host->mesh_addr6))
 		return 0;
