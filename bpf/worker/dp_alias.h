@@ -121,16 +121,13 @@ __noinline enum dp_reason dp_alias_put(struct __sk_buff *skb, __u32 is_hairpin)
 
 	if (!w || dp_alias_choose(skb, is_hairpin))
 		return DP_R_FLOW_PORT_CLASH;
-	w->nat.is_src = 1;
 	if (dp_request_of(w) == &w->pkt) {
-		w->nat.sport_be = w->hop.cport_be;
-		w->nat.dport_be = w->pkt.dport_be;
+		dp_nat_set(w, DP_SOURCE, w->nat.addr, w->hop.cport_be, w->pkt.dport_be);
 		rc = dp_nat(skb);
 		w->pkt.sport_be = w->hop.cport_be;
 	} else {
 		dp_embed_turn(&w->embed);
-		w->nat.sport_be = w->embed.sport_be;
-		w->nat.dport_be = w->hop.cport_be;
+		dp_nat_set(w, DP_SOURCE, w->nat.addr, w->embed.sport_be, w->hop.cport_be);
 		rc = dp_icmp_nat(skb) || dp_embed_tc(skb, 1);
 	}
 	dp_addr_copy(w->pkt.src, w->nat.addr);

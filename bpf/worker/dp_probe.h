@@ -76,11 +76,11 @@ static __always_inline enum dp_end dp_probe_tunnel(struct __sk_buff *skb, struct
 	return rc ? DP_OUT(rc, TC_ACT_SHOT) : DP_OUT(reason, dp_send_mesh(host));
 }
 
-/* Rewrites the source address to dp_work.nat.addr, and both ports, in the packet and in dp_work.pkt. */
+/* Rewrites the source address to the VIP in dp_work.pkt.dst, and both ports, in the packet and in dp_work.pkt. */
 static __always_inline int dp_probe_nat_source(struct __sk_buff *skb, struct dp_work *w,
 					       __be16 sport_be, __be16 dport_be)
 {
-	dp_nat_set(w, DP_SOURCE, w->nat.addr, sport_be, dport_be);
+	dp_nat_set(w, DP_SOURCE, w->pkt.dst, sport_be, dport_be);
 	if (dp_nat(skb))
 		return -1;
 	dp_addr_copy(w->pkt.src, w->nat.addr);
@@ -187,7 +187,6 @@ __noinline enum dp_end dp_probe_deliver(struct __sk_buff *skb)
 	w->hop.cport_be = (__be16)dp_probe_claim();
 	if (!w->hop.cport_be)
 		return DP_OUT(DP_R_FLOW_PORT_CLASH, TC_ACT_SHOT);
-	dp_addr_copy(w->nat.addr, w->pkt.dst);
 	if (dp_tunnel_strip(skb) || dp_probe_nat_source(skb, w, w->hop.cport_be, w->pkt.dport_be))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	w->path.mss_overhead = 0; /* the peer has clamped the SYN for the tunnel */
@@ -222,11 +221,9 @@ __noinline enum dp_step dp_probe_answer(struct __sk_buff *skb)
 	to = dp_prober_of(&w->pkt);
 	if (!to)
 		return DP_IS_PASS;
-	dp_addr_copy(w->nat.addr, w->pkt.dst);
 	if (dp_probe_nat_source(skb, w, to->vport_be, to->port_be))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	dp_addr_copy(w->nat.addr, to->addr);
-	w->nat.is_src = 0;
+	dp_nat_set(w, DP_DESTINATION, to->addr, w->pkt.sport_be, w->pkt.dport_be);
 	if (dp_nat(skb))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	w->wrap.node_idx = to->node_idx;
