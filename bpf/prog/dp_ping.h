@@ -135,8 +135,7 @@ static __always_inline enum dp_reason dp_ping_reflect(struct __sk_buff *skb, __u
 	enum dp_reason rc = dp_ping_admit();
 
 	if (!rc && (dp_swap_addrs(skb, l3_off) ||
-		    bpf_skb_store_bytes(skb, inner_off - sizeof(words_be), words_be,
-					sizeof(words_be), BPF_F_RECOMPUTE_CSUM)))
+		    dp_store(skb, inner_off - sizeof(words_be), words_be, sizeof(words_be))))
 		return DP_R_REDIRECT_FAILED;
 	return rc;
 }

@@ -22,15 +22,13 @@ static __always_inline int dp_is_syn(const struct dp_pkt *p)
 static __always_inline void dp_rev_key(const struct dp_pkt *p, const struct dp_local *l,
 				       const struct dp_hop *hop, struct dp_flow_rev_key *k)
 {
-	__builtin_memset(k, 0, sizeof(*k));
-	dp_addr_copy(k->client, p->src);
-	if (l->ifindex)
-		dp_addr_copy(k->local, l->addr);
+	dp_rev_key_at(p, 0, 0, k);
 	k->cport_be = hop->cport_be;
 	k->bport_be = hop->bport_be;
-	k->l4_proto = p->l4_proto;
-	if (l->ifindex)
+	if (l->ifindex) {
+		dp_addr_copy(k->local, l->addr);
 		dp_container_share_key(k);
+	}
 }
 
 /* Work: none. */

@@ -111,8 +111,7 @@ static __always_inline void dp_sample_put(struct dp_sample *s, const __u8 *clien
 
 	if (s->at == now)
 		return;
-	for (__u32 i = 0; i < 4; i++)
-		((dp_word32 *)s->client)[i] = ((const dp_word32 *)client)[i];
+	dp_addr_copy(s->client, client);
 	s->port_be = port_be;
 	s->at = now;
 }
