@@ -11,7 +11,5 @@ enum dp_stage {
 	DP_STAGE_DIRECT,
 	DP_STAGES
 };
-#define DP_STAGE_PROGRAMS                                                                          \
-	"dp_on_request", "dp_on_reply", "dp_on_caller", "dp_on_probe", "dp_on_direct"
 
 #endif

@@ -12,7 +12,11 @@
 #include "bpf/abi/dp_stage_abi.h"
 #include "edge/forwarder/loader/internal.h"
 
-static const char *const programs[DP_STAGES] = {DP_STAGE_PROGRAMS};
+static const char *const programs[DP_STAGES] = {
+	[DP_STAGE_REQUEST] = "dp_on_request", [DP_STAGE_REPLY] = "dp_on_reply",
+	[DP_STAGE_CALLER] = "dp_on_caller",   [DP_STAGE_PROBE] = "dp_on_probe",
+	[DP_STAGE_DIRECT] = "dp_on_direct",
+};
 
 static int array_fd(const struct bpf_object *obj)
 {
