@@ -345,12 +345,11 @@ __noinline int dp_search_told(void)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_flow_fwd *f;
-	__u32 ignored;
 
 	if (!w || w->pkt.frag == DP_FRAG_LATER || !dp_is_tcp_udp(&w->pkt))
 		return -1;
 	dp_fwd_key(&w->pkt, &w->fwd_key);
-	f = dp_fwd_find(&w->fwd_key, &ignored);
+	f = dp_fwd_find(&w->fwd_key, 0);
 	if (!f)
 		return -1;
 	if (dp_flow_is_note(f))

@@ -205,7 +205,7 @@ static void test_search_when_a_distant_flow_is_listed_then_only_that_one_is_soug
 	FOR_UDP(c)
 	{
 		struct bf *b = begin(state, c);
-		struct bf_in in = packet(c, c->edge, 0, NUM(1));
+		struct bf_in in = packet(c, c->edge, 0, NUM(BF_SELF));
 		struct bf_out out;
 
 		list_distant(b, c, &in, BITS(c->prev));
