@@ -14,6 +14,8 @@ for node in ams-1 ams-2 nyc-1 fra-1 fra-2; do
 	LAB_EXTRA[$node]=$'[regions]\nmode = '${GOSSIP:-flat}$'\n'
 done
 LAB_PUBLIC[ams-2]=none
+SHARED=$(lab_addr6 ams-1)
+LAB_EXTRA[ams-1]+=$(printf '[edge]\nshare = %s' "$SHARED")$'\n'
 lab_distances
 lab_mesh
 lab_start_all
@@ -21,14 +23,16 @@ lab_ctl ams-1 service add near --vip $NEAR --port udp/7000 --port tcp/7000 >/dev
 lab_ctl ams-1 service add far --vip $FAR --port udp/7000 --port tcp/7000 >/dev/null
 lab_ctl ams-1 service add back --vip $BACK --port udp/7000 >/dev/null
 lab_ctl ams-1 service add kept --vip $KEPT --port udp/7000 >/dev/null
+lab_ctl ams-1 service add own --vip shared6 --port udp/7002 >/dev/null
 lab_ctl ams-1 service add bulk --vip $BULK --vip $BULK6 --port tcp/7001 --port udp/7001 >/dev/null
 for node in ams-1 ams-2 nyc-1; do lab_app "flows-$node" $node "$OUT/lab/flows" serve 7000 $node; done
 lab_app echo-tcp nyc-1 socat -t 60 TCP6-LISTEN:7001,fork,reuseaddr EXEC:cat
 lab_app echo-udp nyc-1 socat UDP6-RECVFROM:7001,fork PIPE
 for service in near far kept; do soon lab_ctl nyc-1 backend add $service "$(lab_addr4 nyc-1):7000"; done
+soon lab_ctl nyc-1 backend add own "[$(lab_addr6 nyc-1)]:7000"
 soon lab_ctl ams-2 backend add back "$(lab_addr4 ams-2):7000"
 for address in "$(lab_addr4 nyc-1)" "[$(lab_addr6 nyc-1)]"; do soon lab_ctl nyc-1 backend add bulk "$address:7001"; done
-for node in "${LAB_NODES[@]}"; do soon passing "$node" 6; done
+for node in "${LAB_NODES[@]}"; do soon passing "$node" 7; done
 
 answers() { is "$(udp_whoami c $FAR 7000)" nyc-1; }
 all_answer() { for _ in {1..30}; do answers || return 1; done; }
@@ -40,9 +44,9 @@ forgets_nyc() { # NODE
 		done
 	done
 }
-hold() { # NAME VIP UDP-FLOWS TCP-FLOWS
+hold() { # NAME VIP UDP-FLOWS TCP-FLOWS [SPACE PORT]
 	mkfifo "$LAB_DIR/$1.in"
-	lab_app "$1" c sh -c "exec $OUT/lab/flows hold $2 7000 $3 $4 <>$LAB_DIR/$1.in >>$LAB_DIR/$1.out"
+	lab_app "$1" "${5:-c}" sh -c "exec $OUT/lab/flows hold $2 ${6:-7000} $3 $4 <>$LAB_DIR/$1.in >>$LAB_DIR/$1.out"
 }
 go_on() { # NAME [FLOWS]: all flows are answered, and none was lost or moved
 	: >"$LAB_DIR/$1.out"
@@ -65,16 +69,19 @@ suspicions() { cat "$LAB_DIR"/*/edged.log | grep -c 'member .*state=\(suspect\|d
 ok 'the clients of ams are served in nyc' soon answers
 hold kept $KEPT 300 0 # Their list takes several messages.
 ok '... and have UDP flows there' go_on kept 300
-echo quiet >"$LAB_DIR/kept.in"
-soon grep -qx '{}' "$LAB_DIR/kept.out"
-# Two services fail back from nyc to ams.
+hold own "$SHARED" 60 0 ams-1 7002
+ok '... as has a program on ams-1 that calls its shared address' go_on own
+for name in kept own; do echo quiet >"$LAB_DIR/$name.in"; done
+for name in kept own; do soon grep -qx '{}' "$LAB_DIR/$name.out"; done
+# Three services fail back from nyc to ams.
+soon lab_ctl ams-2 backend add own "[$(lab_addr6 ams-2)]:7000"
 soon lab_ctl ams-2 backend add kept "$(lab_addr4 ams-2):7000"
 for node in ams-1 ams-2; do soon lab_ctl $node backend add near "$(lab_addr4 $node):7000"; done
-for node in "${LAB_NODES[@]}"; do soon passing "$node" 9; done
+for node in "${LAB_NODES[@]}"; do soon passing "$node" 11; done
 for node in ams-1 ams-2; do ok "$node forgets the earlier owner in nyc" soon forgets_nyc $node; done
 lab_kill ams-1 edged KILL
 lab_start ams-1 edged
-soon passing ams-1 9
+soon passing ams-1 11
 hold near $NEAR 20 40
 hold far $FAR 0 60
 ok 'flows work before the cut' all_go_on
@@ -87,7 +94,8 @@ ok 'weights change during the cut' weigh ams-2 10
 ok 'both ends use a node in fra' soon goes_through 'fra-?'
 ok 'mesh status names it' soon eval 'like "$(lab_ctl ams-1 mesh status)" "*via:fra-?*"'
 ok 'the flows that were silent since the failback are still in nyc' go_on kept 300
-lab_app_kill kept
+ok '... and so are those of the program on ams-1' go_on own
+for name in kept own; do lab_app_kill $name; done
 ok 'new flows are served' soon answers
 ok '... also from nyc to a worker that is no edge' soon eval 'is "$(udp_whoami d $BACK 7000)" ams-2'
 ok '... and that worker has a relay too' soon eval 'like "$(relay ams-2 far nyc-1)" "fra-?"'
