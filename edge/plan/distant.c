@@ -38,6 +38,21 @@ static bool has_distant(const struct plan_work *w, const struct route_entry *e, 
 	return false;
 }
 
+static uint32_t reached_nodes(const struct plan_work *w, const struct route_entry *e,
+			      uint32_t nodes)
+{
+	uint32_t reached = 0;
+
+	for (const struct route_choice *c = e->choice; nodes && c < e->choice + e->choice_count;
+	     c++) {
+		const struct route_node *n = route_node_of(w->view, c);
+
+		if (plan_is_distant(w->view, c, nodes) && route_node_is_reached(n))
+			reached |= dp_former_bits(plan_node_num(&n->id));
+	}
+	return reached;
+}
+
 /* A table without an owner in this region depends on other regions anyway. */
 static bool spans_regions(const struct plan_work *w, const struct route_entry *e)
 {
@@ -69,6 +84,7 @@ void plan_distant_follow(const struct plan_work *w, const struct route_entry *e,
 			 const struct plan_svc_ent *old, struct plan_svc_ent *next)
 {
 	struct plan_distant *d = &next->distant;
+	uint32_t reached;
 
 	if (!next->rows || !searches_for_new_flows(&w->view->service[e->service_idx]))
 		return;
@@ -91,6 +107,11 @@ void plan_distant_follow(const struct plan_work *w, const struct route_entry *e,
 		d->ask_ms = 0;
 	else if (!d->ask_ms)
 		d->ask_ms = w->now_ms + FIRST_ASK_MS;
+	/* New flows visit a node again as soon as it is back, and its path may flap. */
+	reached = reached_nodes(w, e, d->sought);
+	if (reached & ~d->reached)
+		d->ask_ms = MIN(d->ask_ms, w->now_ms + FIRST_ASK_MS);
+	d->reached = reached;
 }
 
 void plan_distant_forget(const struct plan_work *w, const struct route_entry *e, uint32_t unlisted,

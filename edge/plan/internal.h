@@ -153,6 +153,7 @@ struct plan_distant {
 	uint64_t named_ms; /* since when the rows name a node of another region; 0 = they do not */
 	uint64_t ask_ms;   /* 0 = there is no such owner */
 	uint32_t sought;   /* the nodes that any row names */
+	uint32_t reached;  /* those of them in other regions that this node reaches */
 	uint32_t listed;   /* the nodes that have flows in dp_distant */
 	uint32_t unlisted; /* the nodes that the rows must keep, if is_answered */
 	bool is_asked, is_answered;

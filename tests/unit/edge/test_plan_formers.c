@@ -392,6 +392,23 @@ static void test_distant_when_a_list_has_flows_then_it_is_renewed_for_a_while(vo
 	plan_state_free(g.s);
 }
 
+static void test_distant_when_an_owner_is_reached_again_then_it_is_asked_at_once(void **state)
+{
+	static struct edge g;
+
+	(void)state;
+	fail_back(&g, IPPROTO_UDP);
+	g.node[0].is_cut = g.node[1].is_cut = true;
+	step(&g, 0);
+	assert_int_not_equal(ask(&g), 0);
+	answer(&g, 0, UINT32_MAX);
+	assert_false(plan_distant_is_due(g.s, g.now_ms + 1000));
+	g.node[0].is_cut = g.node[1].is_cut = false;
+	step(&g, 0);
+	assert_true(plan_distant_is_due(g.s, g.now_ms + 1000));
+	plan_state_free(g.s);
+}
+
 static void test_distant_when_the_region_has_no_owner_then_nobody_is_asked(void **state)
 {
 	static struct edge g;
@@ -480,6 +497,8 @@ int main(void)
 			test_distant_when_rows_change_before_the_answer_then_it_is_ignored),
 		cmocka_unit_test(test_distant_when_a_list_has_flows_then_it_is_renewed_for_a_while),
 		cmocka_unit_test(test_distant_when_the_region_has_no_owner_then_nobody_is_asked),
+		cmocka_unit_test(
+			test_distant_when_an_owner_is_reached_again_then_it_is_asked_at_once),
 		cmocka_unit_test(test_distant_when_new_flows_start_no_search_then_nobody_is_asked),
 		cmocka_unit_test(test_diff_when_back_in_touch_then_own_rows_name_the_other_workers),
 		cmocka_unit_test(
