@@ -8,10 +8,12 @@
 
 #define FIRST_ASK_MS 200  /* the region's other edges follow a change within this time */
 #define ASK_AGAIN_MS 1000 /* plus a quarter of the time since the change */
-#define ASK_OFTEN_MS 5000 /* the longest interval while clients may return */
+/* An edge that begins to announce attracts clients that have flows in other regions, and that begin more until they arrive. */
+#define NEAR_ARRIVAL_MS 3000 /* for the routers nearby; only an empty list counts until then */
 #define ARRIVAL_MS                                                                                 \
 	30000 /* the default interval between two BGP advertisements (RFC 4271, section 10) */
-#define TOGETHER_MS 1000 /* an undrain changes the rows and the announcement within this time */
+#define ASK_ARRIVAL_MS 500 /* the interval until then */
+#define ASK_OFTEN_MS 5000  /* the longest one afterwards */
 
 /* A SYN starts a search only with hash=source. */
 static bool searches_for_new_flows(const struct model_service *s)
@@ -96,14 +98,12 @@ void plan_distant_follow(const struct plan_work *w, const struct route_entry *e,
 					   .listed = old ? old->distant.listed : 0,
 					   .changed_ms = w->now_ms};
 	}
-	d->named_ms = !has_distant(w, e, d->sought)  ? 0
-		      : old && old->distant.named_ms ? old->distant.named_ms
-						     : w->now_ms;
+	d->is_any_named = has_distant(w, e, d->sought);
 	if (has_distant(w, e, d->listed))
 		next->value.flags |= DP_SVC_DISTANT;
 	else
 		d->listed = 0;
-	if (!d->named_ms && !d->listed)
+	if (!d->is_any_named && !d->listed)
 		d->ask_ms = 0;
 	else if (!d->ask_ms)
 		d->ask_ms = w->now_ms + FIRST_ASK_MS;
@@ -153,16 +153,6 @@ static bool has_limit(const struct route_view *view, const struct route_entry *e
 	return false;
 }
 
-static bool are_clients_arriving(const struct plan_distant *d, uint64_t now_ms,
-				 uint64_t announced_ms)
-{
-	if (!d->named_ms || !announced_ms)
-		return false;
-	if (announced_ms == UINT64_MAX)
-		return now_ms < d->named_ms + ARRIVAL_MS;
-	return announced_ms + TOGETHER_MS > d->named_ms && now_ms < announced_ms + ARRIVAL_MS;
-}
-
 struct plan_question plan_distant_ask(struct plan_state *s, const struct route_view *view,
 				      const struct route_entry *e, uint64_t now_ms,
 				      uint64_t announced_ms)
@@ -179,11 +169,17 @@ struct plan_question plan_distant_ask(struct plan_state *s, const struct route_v
 	d->is_asked = d->ask_ms && d->ask_ms <= now_ms;
 	if (!d->is_asked)
 		return q;
-	q.is_about_all_regions = announced_ms && now_ms - MIN(announced_ms, now_ms) < PLAN_PREV_MS;
-	q.is_early = are_clients_arriving(d, now_ms, announced_ms);
 	wait_ms = ASK_AGAIN_MS + (now_ms - d->changed_ms) / 4;
-	d->ask_ms = now_ms + (q.is_about_all_regions ? MIN(wait_ms, ASK_OFTEN_MS) : wait_ms);
-	if (!d->named_ms && (now_ms - d->changed_ms) / 1000 >= plan_formers_s(service))
+	if (announced_ms && now_ms - MIN(announced_ms, now_ms) < PLAN_PREV_MS) {
+		uint64_t begun_ms = announced_ms == UINT64_MAX ? d->changed_ms : announced_ms;
+
+		q.is_about_all_regions = true;
+		q.is_early = now_ms < begun_ms + NEAR_ARRIVAL_MS;
+		wait_ms = now_ms < begun_ms + ARRIVAL_MS ? ASK_ARRIVAL_MS
+							 : MIN(wait_ms, ASK_OFTEN_MS);
+	}
+	d->ask_ms = now_ms + wait_ms;
+	if (!d->is_any_named && (now_ms - d->changed_ms) / 1000 >= plan_formers_s(service))
 		d->listed = 0;
 	else
 		q.nodes = has_limit(view, e) ? UINT32_MAX : d->sought | d->listed;
@@ -209,7 +205,7 @@ bool plan_distant_answer(struct plan_state *s, const uint32_t listed[DP_SVC_MAX]
 		if (!d->is_asked)
 			continue;
 		d->is_asked = false;
-		d->is_answered = d->named_ms != 0;
+		d->is_answered = d->is_any_named;
 		d->listed = listed[svc->idx];
 		d->unlisted = unlisted[svc->idx];
 		if (!d->is_answered && d->listed)

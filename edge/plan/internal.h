@@ -147,15 +147,15 @@ struct plan_backend_ent { /* by key */
 	uint32_t idx;
 	uint64_t word;
 };
-/* The earlier owners in other regions. Each change of a table's rows resets all but `named_ms` and `listed`. Sets are of dp_former_bits(). */
+/* The earlier owners in other regions. Each change of a table's rows resets all but `listed`. Sets are of dp_former_bits(). */
 struct plan_distant {
 	uint64_t changed_ms;
-	uint64_t named_ms; /* since when the rows name a node of another region; 0 = they do not */
 	uint64_t ask_ms;   /* 0 = there is no such owner */
 	uint32_t sought;   /* the nodes that any row names */
 	uint32_t reached;  /* those of them in other regions that this node reaches */
 	uint32_t listed;   /* the nodes that have flows in dp_distant */
 	uint32_t unlisted; /* the nodes that the rows must keep, if is_answered */
+	bool is_any_named; /* `sought` has a node of another region */
 	bool is_asked, is_answered;
 };
 struct plan_svc_ent { /* by (name, family, part) */
@@ -337,7 +337,7 @@ uint32_t plan_formers_s(const struct model_service *s);
 /* edge/plan/distant.c: sets next->distant and its flag, once `next` has its rows. */
 void plan_distant_follow(const struct plan_work *w, const struct route_entry *e,
 			 const struct plan_svc_ent *old, struct plan_svc_ent *next);
-/* Removes from a row the earlier owners in other regions whose nodes are not in `occupied`. */
+/* Removes from a row the earlier owners in other regions whose nodes are not `unlisted`. */
 void plan_distant_forget(const struct plan_work *w, const struct route_entry *e, uint32_t unlisted,
 			 union plan_row *r);
 

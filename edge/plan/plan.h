@@ -143,7 +143,7 @@ struct plan_question {
 	uint32_t nodes; /* to ask; 0 = none */
 	/* Clients may return to this edge with flows that last entered in another region. */
 	bool is_about_all_regions;
-	/* Clients are still on their way here, and begin flows elsewhere until they arrive. Only an empty list counts. */
+	/* Clients are just moving here, with flows that no list can have yet. Only an empty list counts. */
 	bool is_early;
 };
 /* Marks the entry's table as asked if it is due. `announced_ms` says since when this edge announces the service: 0 if it

@@ -2,29 +2,46 @@
 /* Asks the rows' earlier owners in other regions to list their flows. Until the rows forget such an owner, the first datagram of
  * each new flow visits it, and is lost if the way there fails.
  *
- * A round first asks for whole lists, with many backends in a query. It then fetches the lists that did not fit, by ranges of hashes.
+ * A round first asks for whole lists, with many backends in a query. Each further step splits the ranges of hashes that did not fit
+ * into a reply. A backend's hashes are spread unevenly, because it has only those of its own rows.
  */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "bpf/abi/dp_hash.h"
 #include "edge/agent/flows/internal.h"
+#include "edge/base/array.h"
 
 #define TIMEOUT_MS 5000
-#define HASHES_IN_RANGE 72 /* on average; about one range in 200,000 then exceeds a reply */
+#define HASHES_IN_RANGE 64 /* on average, which leaves room for chance */
+#define STEPS_MAX 8
 
 struct distant_backend {
 	struct node_id node;
 	uint32_t token, svc_idx;
 	enum flow_scope scope;
 	bool must_be_empty;
-	uint32_t ranges; /* in which its list is still to be fetched */
+};
+
+/* What one query asks for. */
+struct distant_request {
+	const struct distant_backend *backend;
+	size_t backend_count;
+	uint32_t first_hash, last_hash;
+};
+
+struct distant_step {
+	struct distant_request *request;
+	size_t count, room;
 };
 
 struct distant_round {
 	struct agent *agent;
 	uint64_t begun_ms;
-	struct survey_query *query;
+	struct distant_step step, next;
+	unsigned int steps;
+	struct survey_query *query;    /* one for each request of `step` */
 	struct mapset flows;	       /* the keys are struct agent_distant_flow */
 	uint32_t unlisted[DP_SVC_MAX]; /* sets of nodes, by service index */
 	size_t room;		       /* for further flows */
@@ -60,31 +77,34 @@ static void finish(struct distant_round *r)
 		agent_key_sets_distant(a, &r->flows, r->unlisted);
 	a->flows->is_listing = false;
 	mapset_clear(&r->flows);
+	free(r->step.request);
+	free(r->next.request);
 	free(r->query);
 	free(r);
 }
 
-/* Sends r->query. If that is impossible, no list counts. */
-static void survey(struct distant_round *r, size_t count, void (*cb)(void *arg))
+static void request(struct distant_round *r, struct distant_request what)
 {
-	const struct survey_config cfg = {.query = r->query,
-					  .query_count = count,
-					  .max_age_ms =
-						  (uint32_t)(agent_now_ms(r->agent) - r->begun_ms),
-					  .timeout_ms = TIMEOUT_MS,
-					  .cb = cb,
-					  .arg = r};
+	struct distant_step *s = &r->next;
 
-	if (r->query && !r->agent->is_closing && !agent_survey_start(r->agent, &cfg))
+	if (r->steps < STEPS_MAX && ARRAY_GROW(&s->request, s->count, &s->room)) {
+		s->request[s->count++] = what;
 		return;
-	memset(r->unlisted, 0xff, sizeof(r->unlisted));
-	finish(r);
+	}
+	for (size_t i = 0; i < what.backend_count; i++)
+		give_up(r, &what.backend[i]);
 }
 
-/* Does the query have a list of so many backends as its reply? An older release replies with counts. */
-static bool is_list_of(const struct survey_query *q, size_t backends)
+static void split(struct distant_round *r, const struct distant_request *whole,
+		  const struct distant_backend *b, uint32_t flows)
 {
-	return q->has_reply && q->message.is_list && q->message.count_count == backends;
+	uint64_t width = (uint64_t)whole->last_hash - whole->first_hash + 1;
+	uint64_t parts = MIN((flows + HASHES_IN_RANGE - 1) / HASHES_IN_RANGE, width);
+
+	for (uint64_t i = 0; i < parts; i++)
+		request(r, (struct distant_request){
+				   b, 1, whole->first_hash + (uint32_t)(i * width / parts),
+				   whole->first_hash + (uint32_t)((i + 1) * width / parts - 1)});
 }
 
 static bool has_all_hashes(const struct flow_message *m)
@@ -96,44 +116,71 @@ static bool has_all_hashes(const struct flow_message *m)
 	return total == m->hash_count;
 }
 
-/* ---- the second step: ranges */
+static void take_reply(struct distant_round *r, const struct distant_request *asked,
+		       const struct survey_query *q)
+{
+	const struct flow_message *m = &q->message;
+	/* An older release replies with counts. */
+	bool is_list = q->has_reply && m->is_list && m->count_count == asked->backend_count;
+	bool is_whole = has_all_hashes(m);
 
-static void on_ranges(void *arg)
+	for (size_t i = 0, at = 0; i < asked->backend_count; at += m->count[i++].udp) {
+		const struct distant_backend *b = &asked->backend[i];
+		uint32_t flows = m->count[i].udp;
+
+		if (!is_list || !m->count[i].is_known || flows > (b->must_be_empty ? 0 : r->room)) {
+			give_up(r, b);
+			continue;
+		}
+		r->room -= flows;
+		if (is_whole)
+			take_hashes(r, b, m->hash + at, flows);
+		else
+			split(r, asked, b, flows);
+	}
+}
+
+static void fill_query(const struct distant_request *what, struct survey_query *q)
+{
+	q->node = what->backend->node;
+	q->message.scope = (uint8_t)what->backend->scope;
+	q->message.first_hash = what->first_hash;
+	q->message.last_hash = what->last_hash;
+	q->message.token_count = what->backend_count;
+	for (size_t i = 0; i < what->backend_count; i++)
+		q->message.token[i] = what->backend[i].token;
+}
+
+/* Takes the replies of one step, and sends the queries of the next. */
+static void advance(void *arg)
 {
 	struct distant_round *r = arg;
-	const struct survey_query *q = r->query;
+	struct survey_config cfg = {.max_age_ms = (uint32_t)(agent_now_ms(r->agent) - r->begun_ms),
+				    .timeout_ms = TIMEOUT_MS,
+				    .cb = advance,
+				    .arg = r};
 
-	for (const struct distant_backend *b = r->backend; b < r->backend + r->count; b++) {
-		for (uint32_t i = 0; i < b->ranges; i++, q++) {
-			if (is_list_of(q, 1) && q->message.count[0].is_known &&
-			    has_all_hashes(&q->message))
-				take_hashes(r, b, q->message.hash, q->message.hash_count);
-			else
-				give_up(r, b);
-		}
+	r->room = DP_DISTANT_MAX - r->flows.count;
+	for (size_t i = 0; i < r->step.count; i++)
+		take_reply(r, &r->step.request[i], &r->query[i]);
+	if (!r->next.count || r->agent->is_closing) {
+		finish(r);
+		return;
 	}
+	free(r->step.request);
+	free(r->query);
+	r->step = r->next;
+	r->next = (struct distant_step){0};
+	r->steps++;
+	cfg.query_count = r->step.count;
+	cfg.query = r->query = calloc(r->step.count, sizeof(*r->query));
+	for (size_t i = 0; r->query && i < r->step.count; i++)
+		fill_query(&r->step.request[i], &r->query[i]);
+	if (r->query && !agent_survey_start(r->agent, &cfg))
+		return;
+	memset(r->unlisted, 0xff, sizeof(r->unlisted)); /* out of memory */
 	finish(r);
 }
-
-static void ask_for_ranges(struct distant_round *r, size_t count)
-{
-	struct survey_query *q;
-
-	free(r->query);
-	q = r->query = calloc(count, sizeof(*q));
-	for (const struct distant_backend *b = r->backend; q && b < r->backend + r->count; b++) {
-		for (uint64_t i = 0; i < b->ranges; i++, q++) {
-			q->node = b->node;
-			q->message.token[q->message.token_count++] = b->token;
-			q->message.scope = (uint8_t)b->scope;
-			q->message.first_hash = (uint32_t)((i << 32) / b->ranges);
-			q->message.last_hash = (uint32_t)(((i + 1) << 32) / b->ranges - 1);
-		}
-	}
-	survey(r, count, on_ranges);
-}
-
-/* ---- the first step: whole lists */
 
 static int by_node_and_scope(const void *x, const void *y)
 {
@@ -142,77 +189,18 @@ static int by_node_and_scope(const void *x, const void *y)
 	return node_id_cmp(&a->node, &b->node) ?: (int)a->scope - (int)b->scope;
 }
 
-/* How many backends, from `first` on, go into one query. */
-static size_t query_size(const struct distant_round *r, size_t first)
+static void request_whole_lists(struct distant_round *r)
 {
-	size_t n = 1;
-
-	while (n < FLOW_QUERY_TOKENS_MAX && first + n < r->count &&
-	       !by_node_and_scope(&r->backend[first + n], &r->backend[first]))
-		n++;
-	return n;
-}
-
-/* Takes the reply for the n backends at b. Returns the number of ranges that they need. */
-static size_t take_lists(struct distant_round *r, const struct survey_query *q,
-			 struct distant_backend *b, size_t n)
-{
-	const struct flow_message *m = &q->message;
-	bool is_whole = has_all_hashes(m);
-	size_t at = 0, ranges = 0;
-
-	for (size_t i = 0; i < n; at += m->count[i++].udp) {
-		uint32_t flows = m->count[i].udp;
-
-		if (!is_list_of(q, n) || !m->count[i].is_known ||
-		    flows > (b[i].must_be_empty ? 0 : r->room)) {
-			give_up(r, &b[i]);
-			continue;
-		}
-		r->room -= flows;
-		if (is_whole)
-			take_hashes(r, &b[i], m->hash + at, flows);
-		else
-			b[i].ranges = (flows + HASHES_IN_RANGE - 1) / HASHES_IN_RANGE;
-		ranges += b[i].ranges;
-	}
-	return ranges;
-}
-
-static void on_lists(void *arg)
-{
-	struct distant_round *r = arg;
-	const struct survey_query *q = r->query;
-	size_t ranges = 0;
-
-	for (size_t first = 0, n; first < r->count; first += n, q++) {
-		n = query_size(r, first);
-		ranges += take_lists(r, q, &r->backend[first], n);
-	}
-	if (ranges)
-		ask_for_ranges(r, ranges);
-	else
-		finish(r);
-}
-
-static void ask_for_lists(struct distant_round *r)
-{
-	struct survey_query *q;
-	size_t count = 0;
-
 	qsort(r->backend, r->count, sizeof(*r->backend), by_node_and_scope);
-	for (size_t first = 0; first < r->count; first += query_size(r, first))
-		count++;
-	q = r->query = calloc(count + 1, sizeof(*q));
-	for (size_t first = 0; q && first < r->count; first += q++->message.token_count) {
-		q->node = r->backend[first].node;
-		q->message.scope = (uint8_t)r->backend[first].scope;
-		q->message.last_hash = UINT32_MAX;
-		q->message.token_count = query_size(r, first);
-		for (size_t i = 0; i < q->message.token_count; i++)
-			q->message.token[i] = r->backend[first + i].token;
+	for (size_t first = 0, n; first < r->count; first += n) {
+		const struct distant_backend *b = &r->backend[first];
+
+		n = 1;
+		while (n < FLOW_QUERY_TOKENS_MAX && first + n < r->count &&
+		       !by_node_and_scope(b + n, b))
+			n++;
+		request(r, (struct distant_request){b, n, 0, UINT32_MAX});
 	}
-	survey(r, count, on_lists);
 }
 
 static void add_backends(struct distant_round *r, const struct route_entry *en)
@@ -253,10 +241,10 @@ void agent_distant_tick(struct agent *a)
 		return; /* the next tick tries again */
 	r->agent = a;
 	r->begun_ms = agent_now_ms(a);
-	r->room = DP_DISTANT_MAX;
 	r->flows.key_bytes = sizeof(struct agent_distant_flow);
 	for (size_t i = 0; i < routes->entry_count; i++)
 		add_backends(r, &routes->entry[i]);
 	a->flows->is_listing = true;
-	ask_for_lists(r);
+	request_whole_lists(r);
+	advance(r);
 }

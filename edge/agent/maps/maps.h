@@ -132,7 +132,6 @@ void agent_key_sets_filters(struct agent *a);
 /* is_whole: backends may have other indexes; else only what could not be written is tried again. */
 void agent_key_sets_quic(struct agent *a, bool is_whole);
 const char *agent_key_sets_text(const struct agent *a); /* what is wrong, "" if nothing is */
-/* Other maps, or other contents. */
 struct agent_distant_flow {
 	struct dp_distant_key key;
 	uint32_t nodes;
@@ -141,6 +140,7 @@ struct agent_distant_flow {
  * the nodes that gave no complete list, by service index. */
 void agent_key_sets_distant(struct agent *a, struct mapset *flows,
 			    const uint32_t unlisted[DP_SVC_MAX]);
+/* Other maps, or other contents. */
 void agent_key_sets_forget(struct agent *a);
 
 /* ---- flow_directory.c */

@@ -122,39 +122,60 @@ static void test_list_when_it_is_missing_or_too_long_then_nothing_is_forgotten(v
 	node_stop(*state);
 }
 
-static void test_list_when_a_range_is_incomplete_then_the_owner_stays(void **state)
+/* A backend with few rows has all of its hashes in a few narrow ranges. */
+static void test_list_when_a_range_does_not_fit_then_it_is_split_again(void **state)
 {
 	fail_back(*state, PLAN_PREV_MS);
-	for (uint32_t hashes = 0; hashes <= 5; hashes += 5) {
-		assert_true(remembers_owners());
-		await_query(6000);
-		reply(true, 5, 0);
+	await_query(6000);
+	for (uint32_t first = 1; first <= 3; first++) {
+		reply(true, 128, 0);
 		turn_until(has_asked);
+		assert_int_equal(asked.first_hash, UINT32_MAX - (UINT32_MAX >> first));
 		assert_int_equal(asked.last_hash, UINT32_MAX);
-		reply(true, 5, hashes);
+		asked.id--; /* the lower half is empty */
+		reply(true, 0, 0);
+		asked.id++;
 	}
+	reply(true, 5, 5);
 	assert_false(remembers_owners());
 	assert_int_equal(LISTED.count, 5);
+	node_stop(*state);
+}
+
+static bool has_listed(void)
+{
+	return LISTED.count;
+}
+
+static void test_list_when_a_range_is_unanswered_then_the_owner_stays(void **state)
+{
+	fail_back(*state, PLAN_PREV_MS);
+	await_query(6000);
+	reply(true, 128, 0);
+	turn_until(has_asked);
+	reply(true, 5, 5);
+	now_ms += 6000;
+	turn_until(has_listed);
+	assert_int_equal(LISTED.count, 5);
+	assert_true(remembers_owners());
 	node_stop(*state);
 }
 
 static void test_list_when_the_edge_has_just_announced_then_clients_get_time_to_arrive(void **state)
 {
 	fail_back(*state, 0);
-	list(1);
+	await_query(1000);
+	reply(true, 1, 1);
 	assert_int_equal(asked.scope, FLOW_OF_ALL_REGIONS);
 	assert_true(remembers_owners());
-	now_ms += 30000;
-	list(1);
+	await_query(2100);
+	reply(true, 1, 1);
 	assert_false(remembers_owners());
-	node_stop(*state);
-}
-
-static void test_list_when_the_edge_announced_before_the_failback_then_it_counts(void **state)
-{
-	fail_back(*state, 2000);
-	list(1);
-	assert_false(remembers_owners());
+	for (uint32_t flows = 2; flows < 10; flows++) {
+		await_query(550);
+		reply(true, flows, flows);
+		assert_int_equal(LISTED.count, flows);
+	}
 	node_stop(*state);
 }
 
@@ -165,9 +186,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		CASE(test_list_when_it_arrives_then_it_replaces_the_rows_owner_until_empty),
 		CASE(test_list_when_it_is_missing_or_too_long_then_nothing_is_forgotten),
-		CASE(test_list_when_a_range_is_incomplete_then_the_owner_stays),
+		CASE(test_list_when_a_range_does_not_fit_then_it_is_split_again),
+		CASE(test_list_when_a_range_is_unanswered_then_the_owner_stays),
 		CASE(test_list_when_the_edge_has_just_announced_then_clients_get_time_to_arrive),
-		CASE(test_list_when_the_edge_announced_before_the_failback_then_it_counts),
 	};
 
 	return cmocka_run_group_tests_name("agent_failback", tests, setup_net, NULL);
