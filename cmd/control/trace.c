@@ -310,7 +310,7 @@ static void tell_worker(struct teller *w)
 		     ip_port_text(&addr, t->local_port, ip));
 	else if (t->flow && !t->flow_away_idx)
 		step(w, "backend", "the flow's backend is gone, so the packet starts a new flow");
-	else if (is_owner)
+	else if (is_owner && !t->flow)
 		step(w, "backend", "the token matches no live backend on this node: %s",
 		     reason_meaning(DP_R_TOKEN_UNKNOWN));
 	if (t->steps & DP_TRACE_OWNER && !is_owner)

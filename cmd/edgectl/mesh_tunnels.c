@@ -41,6 +41,14 @@ bool mesh_tunnel_leads(const struct mesh_tunnel *t, const struct ip_addr *addr)
 	return at && (at == t->allowed || at[-1] == ',');
 }
 
+/* A node that is known from a summary has an address without a port. */
+static int parse_node_addr(const char *text, struct ip_addr *ret_addr)
+{
+	uint16_t port;
+
+	return ip_parse(text, ret_addr) ? ip_parse_addr_port(text, ret_addr, &port) : 0;
+}
+
 /* The node's tunnel beside what edged knows of it; null: none is seen. */
 static void add_tunnel(json_t *node, char *dump)
 {
@@ -50,9 +58,8 @@ static void add_tunnel(json_t *node, char *dump)
 	json_t *tunnel = json_null();
 	struct mesh_tunnel x;
 	struct ip_addr addr;
-	uint16_t port;
 
-	if (!at || ip_parse_addr_port(at, &addr, &port))
+	if (!at || parse_node_addr(at, &addr))
 		return;
 	while (json_is_null(tunnel) && mesh_next_tunnel(&dump, &x))
 		if (mesh_tunnel_leads(&x, &addr))
@@ -164,11 +171,10 @@ int mesh_status(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit 
 		const msgpack_object *n = ectl_at(result, "nodes", i);
 		char text[ECTL_TEXT_MAX];
 		struct ip_addr addr;
-		uint16_t port;
 
-		if (ectl_bool(n, "is_self") || ectl_bool(n, "is_summary") ||
-		    ip_parse_addr_port(ectl_str(n, "addr"), &addr, &port) ||
-		    ectl_bool(n, "is_removed"))
+		if (ectl_bool(n, "is_self") ||
+		    (ectl_bool(n, "is_summary") && !*ectl_str(n, "relay")) ||
+		    parse_node_addr(ectl_str(n, "addr"), &addr) || ectl_bool(n, "is_removed"))
 			continue;
 		ectl_cell(t, "%s", ectl_str(n, "name"));
 		ectl_cell(t, "%s", ectl_node_state(n, text));

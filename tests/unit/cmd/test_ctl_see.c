@@ -124,7 +124,10 @@ static void test_trace_when_backend_is_here_then_the_flow_and_its_backend(void *
 	must_have(text, "replies go back through f1");
 	/* known to live elsewhere */
 	fake.trace.flow_away_idx = idx(2);
-	must_have(ask("trace", &a), "the flow is on node s1, so the packet is passed there");
+	fake.trace.steps &= ~(uint32_t)DP_TRACE_LOCAL;
+	text = ask("trace", &a);
+	must_have(text, "the flow is on node s1, so the packet is passed there");
+	assert_null(strstr(text, "no live backend"));
 }
 
 static void test_trace_when_rows_and_lists_refuse_then_each_is_told(void **state)
