@@ -10,7 +10,7 @@
 #define DP_OPEN_UNASSURED_S 5 /* a TCP handshake, or one UDP request with its reply */
 
 /* How long a silent UDP flow keeps its backend. udp_idle_s is the service's policy, or 0. */
-DP_HASH_INLINE __u32 dp_udp_idle_max_s(int is_assured, __u32 udp_idle_s)
+DP_HASH_INLINE __u32 dp_udp_idle_max_s(__u32 is_assured, __u32 udp_idle_s)
 {
 	return is_assured ? udp_idle_s ?: DP_IDLE_UDP_S : DP_IDLE_UDP_NEW_S;
 }
