@@ -153,7 +153,7 @@ ok 'status names a shared address that is gone' eventually 30 has_problem vps "$
 
 # Both workers chose vps while it was the only edge.
 lab_in internet ip link set vps down
-only_vps_is_missed() { has_problem "$1" 'node vps (a) is dead' && is "$(problems "$1" | grep -cE 'node (one|two)|\b(one|two) and')" 0; }
+only_vps_is_missed() { has_problem "$1" 'node vps (a) is dead' && is "$(problems "$1" | grep -E 'node (one|two)|\b(one|two) and')" ''; }
 ok 'the relay fails, and the connection continues through the other edge' echoes relayed
 for name in one two cloud; do ok "... and $name misses only that node" eventually 30 only_vps_is_missed $name; done
 
