@@ -448,6 +448,44 @@ static void test_bands_when_regions_are_far_then_all_say_the_same_and_keep_sayin
 	sim_free(s);
 }
 
+static bool has_row_of_first(struct sim *s, void *arg)
+{
+	struct record own, copy;
+
+	return gossip_core_get_record(s->node[0].core, &s->node[0].id, REACH_KIND, REACH_KEY,
+				      &own) &&
+	       gossip_core_get_record(s->node[*(size_t *)arg].core, &s->node[0].id, REACH_KIND,
+				      REACH_KEY, &copy) &&
+	       copy.seq == own.seq;
+}
+
+/* Node 3 receives nothing while node 0 takes back its report about node 1. */
+static void miss_a_row(uint64_t seed)
+{
+	struct sim *s = cluster(&(struct sim_config){.nodes = 4, .seed = seed});
+	struct expect x = {REACH_FOUND_TUNNEL, 0, 1, true, SIZE_MAX};
+	size_t deaf = 3;
+
+	sim_run(s, 60000);
+	sim_cut(s, 0, 1, true);
+	sim_cut(s, 1, 0, true);
+	assert_true(sim_run_until(s, all_name, &x, 30000) >= 0);
+	sim_heal(s);
+	sim_partition(s, deaf, 1);
+	sim_run(s, 30000);
+	assert_false(has_row_of_first(s, &deaf));
+	sim_heal(s);
+	assert_true(sim_run_until(s, has_row_of_first, &deaf, 20000) >= 0);
+	assert_true(sim_run_until(s, none_name, &x, 20000) >= 0);
+	sim_free(s);
+}
+
+static void test_row_when_a_node_has_missed_it_then_it_is_sent_again(void **state)
+{
+	(void)state;
+	sim_seeds(20, miss_a_row);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -455,6 +493,7 @@ int main(void)
 		cmocka_unit_test(test_gray_when_they_have_no_forwarder_then_named),
 		cmocka_unit_test(test_gray_when_a_node_is_late_with_everything_then_named),
 		cmocka_unit_test(test_link_when_one_way_then_named_with_its_direction),
+		cmocka_unit_test(test_row_when_a_node_has_missed_it_then_it_is_sent_again),
 		cmocka_unit_test(test_tunnel_when_stuck_then_named),
 		cmocka_unit_test(test_unanswered_when_a_node_only_hears_then_it_alone_knows),
 		cmocka_unit_test(test_paths_when_one_node_misses_half_then_it_is_named_alone),

@@ -36,7 +36,7 @@ static void take_nonce(struct gossip_core *c, struct member *m, uint64_t nonce)
 	m->nonce_strikes = 0;
 	m->hold_nonce = 0;
 	/* A new life has forgotten who hears whom, and counts its own row anew. */
-	m->reach.row_told = m->reach.row_ms = 0;
+	m->reach.row_told = m->reach.row_acked = m->reach.row_ms = 0;
 }
 
 static bool is_silent(const struct gossip_core *c, const struct member *m)

@@ -82,6 +82,18 @@ bool probe_is_path_known(const struct gossip_core *c, const struct member *m)
 	       c->now_ms >= c->members->any_heard_ms + HANDSHAKE_MS;
 }
 
+/* No digest covers this node's row of reachability, so probes repeat the row until one is answered. */
+static void fill_probe(struct gossip_core *c, struct wire_out *o, struct probe *p)
+{
+	if (p->m)
+		p->m->reach.row_told = p->m->reach.row_acked;
+	dissem_fill(c, o, p->m);
+	if (p->m)
+		p->row_seq = !p->is_sent || p->row_seq == p->m->reach.row_told
+				     ? p->m->reach.row_told
+				     : 0;
+}
+
 static void send_probe(struct gossip_core *c, struct probe *p)
 {
 	struct wire_out o;
@@ -97,13 +109,13 @@ static void send_probe(struct gossip_core *c, struct probe *p)
 		c->detector->unanswered_ms = c->now_ms;
 	/* Which of several is answered can't be told. */
 	p->said = !p->is_sent || p->said == sync_word(c) ? sync_word(c) : 0;
-	p->is_sent = true;
 	version_knock(c, &o, p->m);
 	wire_put_cookie(&o, p->cookie);
 	sync_put_digest(c, &o);
 	if (!p->m)
 		wire_put_flags(&o, WIRE_F_STRANGER);
-	dissem_fill(c, &o, p->m);
+	fill_probe(c, &o, p);
+	p->is_sent = true;
 	dissem_send(c, &o, &p->addr, 1);
 	c->n.probes_sent++;
 }
@@ -544,6 +556,8 @@ enum probe_role suspect_on_ack(struct gossip_core *c, struct member *from,
 		p->detour_ms = 0;
 	if (p->m && p->m != from)
 		return PROBE_FREE;
+	if (p->m)
+		p->m->reach.row_acked = p->row_seq;
 	if (p->m && p->m->verify_ms && p->m->state == GOSSIP_ALIVE)
 		suspect_clear(p->m);
 	if ((msg->flags & WIRE_F_SAME) && p->said == sync_word(c))

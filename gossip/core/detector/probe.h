@@ -47,7 +47,8 @@ struct probe {
 	struct member *m; /* NULL: challenge, join */
 	struct gossip_addr addr;
 	uint64_t cookie;
-	uint64_t said; /* the digest in it, as sync_word(); 0: not sent yet, or they differed */
+	uint64_t said;	  /* the digest in it, as sync_word(); 0: not sent yet, or they differed */
+	uint64_t row_seq; /* of this node's row, which the target has if it answers; 0 = unknown */
 	uint64_t sent_ms, next_ms;
 	uint64_t detour_ms; /* when answers through third regions are overdue; 0: do not wait */
 	unsigned int stage; /* 0: first probe is out; 1..: rounds of the burst done */

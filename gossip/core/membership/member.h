@@ -31,6 +31,7 @@ struct reach_path {	      /* of a member */
 	uint64_t detour_ms;   /* when it last answered only a helper */
 	uint64_t flap_ms, gray_ms;
 	uint64_t row_ms, row_told; /* when its row came; sequence of ours that it was sent */
+	uint64_t row_acked;	   /* sequence of our row in the last probe that it answered */
 	uint64_t row_seq, generation;
 	uint16_t flaps; /* decaying, in hundredths */
 	uint8_t fails, slow_looks;
