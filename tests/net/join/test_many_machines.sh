@@ -106,6 +106,8 @@ if carrier >/dev/null; then ok 'wireguard-go dies: the device is made again' no_
 one_peer() { is "$(on nyc-1 wg show edge0 peers | wc -l)" $((NODES - 1)); }
 ok 'no old key is left' lab_wait 'the peers' 10 one_peer
 
+is_well() { on "$founder" edgectl status --check; }
+ok 'the problems of these faults end' lab_wait 'no problems' 90 is_well
 fits() { ! on "$founder" edgectl status | grep -v ' ! ' | awk 'length > 100' | grep . && on "$founder" edgectl status --wide | awk 'length > 100' | grep -q '7946 '; }
 ok 'status needs 100 columns, its long addresses by --wide alone' fits
 leave() { on "${names[1]}" edgectl mesh leave --yes && lab_wait 'it to have left' 20 has_left; }
