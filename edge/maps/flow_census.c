@@ -76,7 +76,7 @@ static void count_tcp(struct walk *w, const struct dp_flow_rev_key *k, const str
 }
 
 static void list_flow(struct census_list *l, const struct dp_flow_rev_key *k,
-		      const struct dp_flow_rev *r, bool is_by_source)
+		      const struct dp_flow_rev *r, const struct census_backend *b, bool is_assured)
 {
 	struct ip_addr vip;
 
@@ -87,9 +87,10 @@ static void list_flow(struct census_list *l, const struct dp_flow_rev_key *k,
 		return;
 	memcpy(vip.b, r->vip, sizeof(vip.b));
 	l->flow[l->count++] = (struct census_flow){
-		.slot = r->slot,
+		.slot = (uint16_t)r->slot,
+		.is_assured = is_assured,
 		.hash = (uint32_t)dp_flow_hash(l->seed,
-					       is_by_source ? DP_HASH_SOURCE : DP_HASH_5TUPLE,
+					       b->is_by_source ? DP_HASH_SOURCE : DP_HASH_5TUPLE,
 					       ip_is_v4(&vip) ? 4 : 6, k->client, r->vip,
 					       r->cport_be, r->vport_be, k->l4_proto),
 		.region = l->region[r->edge_idx % DP_NODE_MAX]};
@@ -121,7 +122,7 @@ static void count_entry(struct walk *w, const struct dp_flow_rev_key *k,
 				  is_tcp ? b->tcp_idle_s : b->udp_idle_s);
 	if (is_tcp ? is_open && b->is_by_source
 		   : silent_s <= (int32_t)dp_udp_idle_max_s(is_assured, b->udp_idle_s))
-		list_flow(&w->census->list, k, r, b->is_by_source);
+		list_flow(&w->census->list, k, r, b, is_assured);
 	if (!is_open)
 		return;
 	if (is_tcp)

@@ -28,7 +28,9 @@ struct census_backend {
 
 /* A flow to which a packet that looks like a new flow's may belong: a UDP flow, or any flow with hash=source. */
 struct census_flow {
-	uint32_t slot, hash;
+	uint16_t slot;
+	bool is_assured;
+	uint32_t hash;
 	uint32_t region; /* that of the edge by which it last entered; 0 = unknown */
 };
 #define CENSUS_FLOWS_MAX (1u << 20)

@@ -33,14 +33,16 @@ struct flow_message {
 	size_t token_count;
 	char drain[FLOW_QUERY_DRAIN_MAX]; /* key of an override record, or "" */
 	uint8_t scope;			  /* enum flow_scope */
-	uint32_t first_hash, last_hash;	  /* the range to list */
+	bool is_assured_only;
+	uint32_t first_hash, last_hash; /* the range to list */
 	/* Of a reply. */
 	bool is_pending; /* the flow table is being walked: ask again */
 	bool has_drain;	 /* the sender's maps give the drained backends no new flows */
 	/* One for each token; for a drain, the sum over the sender's backends that it covers. */
 	struct flow_count count[FLOW_QUERY_TOKENS_MAX];
 	size_t count_count;
-	/* In a list, each count's `udp` is the number of that token's hashes in the range. They follow each other in `hash`, if all fit. */
+	/* In a list, each count's `udp` is the number of that token's hashes in the range. They follow each other in `hash`, if all fit.
+	 * Its `tcp` is 1 if any of these flows is assured and entered outside the asker's region. */
 	bool is_list;
 	uint32_t hash[FLOW_QUERY_HASHES_MAX];
 	size_t hash_count;

@@ -9,7 +9,6 @@
 #define FIRST_ASK_MS 200  /* the region's other edges follow a change within this time */
 #define ASK_AGAIN_MS 1000 /* plus a quarter of the time since the change */
 /* An edge that begins to announce attracts clients that have flows in other regions, and that begin more until they arrive. */
-#define NEAR_ARRIVAL_MS 3000 /* for the routers nearby; only an empty list counts until then */
 #define ARRIVAL_MS                                                                                 \
 	30000 /* the default interval between two BGP advertisements (RFC 4271, section 10) */
 #define ASK_ARRIVAL_MS 500 /* the interval until then */
@@ -174,7 +173,7 @@ struct plan_question plan_distant_ask(struct plan_state *s, const struct route_v
 		uint64_t begun_ms = announced_ms == UINT64_MAX ? d->changed_ms : announced_ms;
 
 		q.is_about_all_regions = true;
-		q.is_early = now_ms < begun_ms + NEAR_ARRIVAL_MS;
+		q.is_arrival = d->is_any_named && now_ms < begun_ms + ARRIVAL_MS;
 		wait_ms = now_ms < begun_ms + ARRIVAL_MS ? ASK_ARRIVAL_MS
 							 : MIN(wait_ms, ASK_OFTEN_MS);
 	}

@@ -143,8 +143,9 @@ struct plan_question {
 	uint32_t nodes; /* to ask; 0 = none */
 	/* Clients may return to this edge with flows that last entered in another region. */
 	bool is_about_all_regions;
-	/* Clients are just moving here, with flows that no list can have yet. Only an empty list counts. */
-	bool is_early;
+	/* Clients are just moving here, with flows that no list can have yet. An owner stays if it has
+	 * assured flows from other regions, because such a flow would break if it moved. */
+	bool is_arrival;
 };
 /* Marks the entry's table as asked if it is due. `announced_ms` says since when this edge announces the service: 0 if it
  * never will, and UINT64_MAX if it does not yet. */

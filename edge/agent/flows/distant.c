@@ -4,6 +4,7 @@
  *
  * A round first asks for whole lists, with many backends in a query. Each further step splits the ranges of hashes that did not fit
  * into a reply. A backend's hashes are spread unevenly, because it has only those of its own rows.
+ * A list that would take more than half of the free room is replaced by a list of the assured flows.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -21,7 +22,7 @@ struct distant_backend {
 	struct node_id node;
 	uint32_t token, svc_idx;
 	enum flow_scope scope;
-	bool must_be_empty;
+	bool is_arrival; /* as in struct plan_question */
 };
 
 /* What one query asks for. */
@@ -29,6 +30,7 @@ struct distant_request {
 	const struct distant_backend *backend;
 	size_t backend_count;
 	uint32_t first_hash, last_hash;
+	bool is_assured_only;
 };
 
 struct distant_step {
@@ -95,16 +97,17 @@ static void request(struct distant_round *r, struct distant_request what)
 		give_up(r, &what.backend[i]);
 }
 
-static void split(struct distant_round *r, const struct distant_request *whole,
-		  const struct distant_backend *b, uint32_t flows)
+static void split(struct distant_round *r, const struct distant_request *whole, uint32_t flows)
 {
 	uint64_t width = (uint64_t)whole->last_hash - whole->first_hash + 1;
 	uint64_t parts = MIN((flows + HASHES_IN_RANGE - 1) / HASHES_IN_RANGE, width);
+	struct distant_request part = *whole;
 
-	for (uint64_t i = 0; i < parts; i++)
-		request(r, (struct distant_request){
-				   b, 1, whole->first_hash + (uint32_t)(i * width / parts),
-				   whole->first_hash + (uint32_t)((i + 1) * width / parts - 1)});
+	for (uint64_t i = 0; i < parts; i++) {
+		part.first_hash = whole->first_hash + (uint32_t)(i * width / parts);
+		part.last_hash = whole->first_hash + (uint32_t)((i + 1) * width / parts - 1);
+		request(r, part);
+	}
 }
 
 static bool has_all_hashes(const struct flow_message *m)
@@ -126,17 +129,26 @@ static void take_reply(struct distant_round *r, const struct distant_request *as
 
 	for (size_t i = 0, at = 0; i < asked->backend_count; at += m->count[i++].udp) {
 		const struct distant_backend *b = &asked->backend[i];
+		struct distant_request single = {b, 1, asked->first_hash, asked->last_hash,
+						 asked->is_assured_only};
+		bool awaits_clients = b->is_arrival && m->count[i].tcp;
 		uint32_t flows = m->count[i].udp;
 
-		if (!is_list || !m->count[i].is_known || flows > (b->must_be_empty ? 0 : r->room)) {
+		if (!is_list || !m->count[i].is_known || awaits_clients ||
+		    (single.is_assured_only && flows > r->room)) {
 			give_up(r, b);
+			continue;
+		}
+		if (!single.is_assured_only && flows > r->room / 2) {
+			single.is_assured_only = true;
+			request(r, single);
 			continue;
 		}
 		r->room -= flows;
 		if (is_whole)
 			take_hashes(r, b, m->hash + at, flows);
 		else
-			split(r, asked, b, flows);
+			split(r, &single, flows);
 	}
 }
 
@@ -144,6 +156,7 @@ static void fill_query(const struct distant_request *what, struct survey_query *
 {
 	q->node = what->backend->node;
 	q->message.scope = (uint8_t)what->backend->scope;
+	q->message.is_assured_only = what->is_assured_only;
 	q->message.first_hash = what->first_hash;
 	q->message.last_hash = what->last_hash;
 	q->message.token_count = what->backend_count;
@@ -199,7 +212,7 @@ static void request_whole_lists(struct distant_round *r)
 		while (n < FLOW_QUERY_TOKENS_MAX && first + n < r->count &&
 		       !by_node_and_scope(b + n, b))
 			n++;
-		request(r, (struct distant_request){b, n, 0, UINT32_MAX});
+		request(r, (struct distant_request){b, n, 0, UINT32_MAX, false});
 	}
 }
 
@@ -219,7 +232,7 @@ static void add_backends(struct distant_round *r, const struct route_entry *en)
 				.token = v->backend[c->backend_idx].backend.token,
 				.svc_idx =
 					plan_svc_idx(a->maps->plan, s->name, en->family, en->part),
-				.must_be_empty = q.is_early,
+				.is_arrival = q.is_arrival,
 				.scope = q.is_about_all_regions ? FLOW_OF_ALL_REGIONS
 								: FLOW_OF_ASKERS_REGION};
 }

@@ -117,7 +117,7 @@ static void describe_list(const struct agent *a, struct census_list *list)
 {
 	const struct route_view *v = &a->world->view;
 
-	list->is_wanted = agent_now_ms(a) < a->flows->census.list_until_ms;
+	list->is_wanted = true;
 	memcpy(list->seed, a->maps->self_written.seed, sizeof(list->seed));
 	for (size_t i = 0; a->maps->plan && i < v->node_count; i++)
 		list->region[plan_node_idx(a->maps->plan, &v->node[i].id) % DP_NODE_MAX] =
@@ -147,7 +147,8 @@ static void begin_walk(struct agent *a)
 	w->census.rev_fd = fcntl(a->maps->fds.rev, F_DUPFD_CLOEXEC, 0);
 	w->census.young_fd = fcntl(a->maps->fds.young, F_DUPFD_CLOEXEC, 0);
 	describe_backends(a, &w->census);
-	describe_list(a, &w->census.list);
+	if (w->begun_ms < a->flows->census.list_until_ms)
+		describe_list(a, &w->census.list);
 	(void)uv_queue_work(a->uv, &w->req, on_work, on_work_done); /* fails without on_work only */
 	a->flows->census.running = w;
 }
@@ -178,7 +179,7 @@ static bool add_flows(const struct agent *a, const struct own_backend *o, uint32
 
 /* ---- lists */
 
-/* Adds the slot's hashes that the query wants to the reply, while they fit. Returns their number as `udp`. `region` 0 stands for all. */
+/* Adds the slot's hashes that the query wants to the reply, while they fit. `region` is the asker's, or 0 if it is unknown. */
 static struct flow_count list_slot(const struct census_list *l, uint32_t slot, uint32_t region,
 				   const struct flow_message *query, struct flow_message *r)
 {
@@ -189,8 +190,13 @@ static struct flow_count list_slot(const struct census_list *l, uint32_t slot, u
 	ARRAY_LOWER_BOUND(i, l->count,
 			  f[i].slot < slot || (f[i].slot == slot && f[i].hash < query->first_hash));
 	for (; i < l->count && f[i].slot == slot && f[i].hash <= query->last_hash; i++) {
-		if ((region && f[i].region && f[i].region != region) ||
-		    (before && before->hash == f[i].hash))
+		bool is_foreign = region && f[i].region && f[i].region != region;
+
+		if ((is_foreign && query->scope == FLOW_OF_ASKERS_REGION) ||
+		    (query->is_assured_only && !f[i].is_assured))
+			continue;
+		count.tcp |= is_foreign && f[i].is_assured;
+		if (before && before->hash == f[i].hash)
 			continue;
 		if (r->hash_count < FLOW_QUERY_HASHES_MAX)
 			r->hash[r->hash_count++] = f[i].hash;
@@ -205,7 +211,7 @@ static bool list_flows(const struct agent *a, const struct node_id *asker,
 		       const struct flow_message *query, struct flow_message *r)
 {
 	const struct route_node *n = agent_world_node(a->world, asker);
-	uint32_t region = n && query->scope == FLOW_OF_ASKERS_REGION ? region_number(n) : 0;
+	uint32_t region = n ? region_number(n) : 0;
 	size_t total = 0;
 
 	for (size_t i = 0; i < r->count_count; i++) {

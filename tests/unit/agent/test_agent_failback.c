@@ -9,12 +9,14 @@
 #define LISTED (maps->set[MAPW_DISTANT])
 
 static struct far nyc;
+static bool has_foreign_sessions;
 
 static void fail_back(struct node *n, uint64_t after_ms)
 {
 	struct model_backend local = backend("dns", "10.80.0.1", 53);
 
 	nyc = far_region(1);
+	has_foreign_sessions = false;
 	node_ready(n);
 	add_dns();
 	tell("nyc", &nyc, 1);
@@ -62,12 +64,13 @@ static void await_query(uint64_t after_ms)
 /* The backend has `flows` flows. The reply has the hashes 1 to `hashes`. */
 static void reply(bool is_list, uint32_t flows, uint32_t hashes)
 {
-	struct flow_message m = {.id = asked.id,
-				 .is_reply = true,
-				 .is_list = is_list,
-				 .count_count = 1,
-				 .count[0] = {.is_known = true, .udp = flows},
-				 .hash_count = hashes};
+	struct flow_message m = {
+		.id = asked.id,
+		.is_reply = true,
+		.is_list = is_list,
+		.count_count = 1,
+		.count[0] = {.is_known = true, .tcp = has_foreign_sessions, .udp = flows},
+		.hash_count = hashes};
 	uint8_t buf[GOSSIP_DIRECT_MAX];
 
 	for (uint32_t i = 0; i < hashes; i++)
@@ -109,6 +112,8 @@ static void test_list_when_it_is_missing_or_too_long_then_nothing_is_forgotten(v
 	reply(false, 0, 0); /* an older release */
 	assert_true(remembers_owners());
 	await_query(6000);
+	reply(true, DP_DISTANT_MAX + 1, 0);
+	turn_until(has_asked);
 	reply(true, DP_DISTANT_MAX + 1, 0);
 	assert_true(remembers_owners());
 	list(33); /* the map of this test holds 32 */
@@ -161,16 +166,47 @@ static void test_list_when_a_range_is_unanswered_then_the_owner_stays(void **sta
 	node_stop(*state);
 }
 
-static void test_list_when_the_edge_has_just_announced_then_clients_get_time_to_arrive(void **state)
+static void test_list_when_single_queries_fill_it_then_the_assured_flows_suffice(void **state)
+{
+	fail_back(*state, PLAN_PREV_MS);
+	await_query(6000);
+	assert_false(asked.is_assured_only);
+	reply(true, 10 * DP_DISTANT_MAX, 0);
+	turn_until(has_asked);
+	assert_true(asked.is_assured_only);
+	reply(true, 128, 0);
+	turn_until(has_asked);
+	assert_true(asked.is_assured_only);
+	reply(true, 5, 5);
+	asked.id--;
+	reply(true, 0, 0);
+	assert_false(remembers_owners());
+	assert_int_equal(LISTED.count, 5);
+	node_stop(*state);
+}
+
+static void test_list_when_sessions_may_arrive_then_the_owner_stays_for_30_s(void **state)
+{
+	fail_back(*state, 0);
+	has_foreign_sessions = true;
+	for (int i = 0; i < 4; i++) {
+		list(1);
+		assert_true(remembers_owners());
+	}
+	await_query(7000);
+	reply(true, 1, 1);
+	assert_false(remembers_owners());
+	node_stop(*state);
+}
+
+static void test_list_when_the_edge_has_just_announced_then_it_is_renewed_often(void **state)
 {
 	fail_back(*state, 0);
 	await_query(1000);
 	reply(true, 1, 1);
 	assert_int_equal(asked.scope, FLOW_OF_ALL_REGIONS);
-	assert_true(remembers_owners());
-	await_query(2100);
-	reply(true, 1, 1);
 	assert_false(remembers_owners());
+	has_foreign_sessions = true;
 	for (uint32_t flows = 2; flows < 10; flows++) {
 		await_query(550);
 		reply(true, flows, flows);
@@ -188,7 +224,9 @@ int main(void)
 		CASE(test_list_when_it_is_missing_or_too_long_then_nothing_is_forgotten),
 		CASE(test_list_when_a_range_does_not_fit_then_it_is_split_again),
 		CASE(test_list_when_a_range_is_unanswered_then_the_owner_stays),
-		CASE(test_list_when_the_edge_has_just_announced_then_clients_get_time_to_arrive),
+		CASE(test_list_when_single_queries_fill_it_then_the_assured_flows_suffice),
+		CASE(test_list_when_sessions_may_arrive_then_the_owner_stays_for_30_s),
+		CASE(test_list_when_the_edge_has_just_announced_then_it_is_renewed_often),
 	};
 
 	return cmocka_run_group_tests_name("agent_failback", tests, setup_net, NULL);

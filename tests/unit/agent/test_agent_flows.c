@@ -14,7 +14,7 @@ uint32_t flow_census_now_s(uint32_t hz)
 	return hz; /* keeps the linker from taking the real census */
 }
 
-/* Each hash below FLOWS occurs twice. Even hashes entered in this node's region. */
+/* Each hash below FLOWS occurs twice. Even hashes entered in this node's region. Of every fifth hash, the second flow is assured. */
 #define FLOWS 200
 static void list_flows(struct census_list *l, uint32_t slot)
 {
@@ -22,7 +22,10 @@ static void list_flows(struct census_list *l, uint32_t slot)
 
 	l->flow = calloc(FLOWS, 2 * sizeof(*l->flow));
 	for (uint32_t i = 0; i < 2 * FLOWS; i++)
-		l->flow[l->count++] = (struct census_flow){slot, i / 2, i / 2 % 2 ? ~here : here};
+		l->flow[l->count++] = (struct census_flow){.slot = (uint16_t)slot,
+							   .is_assured = i % 10 == 1,
+							   .hash = i / 2,
+							   .region = i / 2 % 2 ? ~here : here};
 }
 
 int flow_census_take(struct flow_census *c)
@@ -136,6 +139,12 @@ static void test_reply_when_a_list_is_wanted_then_has_the_scope_and_range(void *
 	m = list_for(FLOW_OF_ALL_REGIONS, 7, 9);
 	assert_int_equal(m.hash_count, 3);
 	assert_memory_equal(m.hash, ((uint32_t[]){7, 8, 9}), 3 * sizeof(uint32_t));
+	assert_int_equal(list_for(FLOW_OF_ALL_REGIONS, 0, 4).count[1].tcp, 0);
+	assert_int_equal(list_for(FLOW_OF_ALL_REGIONS, 0, 5).count[1].tcp, 1);
+	query.is_assured_only = true;
+	m = list_for(FLOW_OF_ALL_REGIONS, 1, 14);
+	assert_int_equal(m.hash_count, 2);
+	assert_memory_equal(m.hash, ((uint32_t[]){5, 10}), 2 * sizeof(uint32_t));
 	node_stop(*state);
 }
 

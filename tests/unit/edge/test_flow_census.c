@@ -178,6 +178,7 @@ static void test_take_when_a_new_flow_could_be_taken_for_one_then_it_is_listed(v
 		assert_int_equal(l->count, rows[i].listed);
 		if (l->count) {
 			assert_int_equal(l->flow->region, 0x71);
+			assert_int_equal(l->flow->is_assured, rows[i].is_assured);
 			assert_int_equal(l->flow->hash,
 					 (uint32_t)dp_flow_hash(l->seed, rows[i].hash, 4, k.client,
 								vip.b, 3, 4, rows[i].l4_proto));
