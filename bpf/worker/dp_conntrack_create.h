@@ -173,6 +173,26 @@ static __noinline int dp_rev_lose(struct dp_work *w, const struct dp_flow_rev *r
 	return 0;
 }
 
+/* Does each packet stand alone (hash=packet)? */
+static __always_inline int dp_svc_is_loose(__u32 svc_idx)
+{
+	struct dp_svc *svc = dp_svc_get(svc_idx);
+
+	return svc && svc->hash == DP_HASH_PACKET;
+}
+
+/* Does the entry `fresh` continue the answered UDP flow of `old`, whose forward entry was evicted? */
+/* Work: none. */
+__noinline int dp_rev_continues(const struct dp_flow_rev *fresh, const struct dp_flow_rev *old)
+{
+	struct dp_local *l = old && old->state == DP_FLOW_ANSWERED ? dp_local_get(old->slot) : 0;
+
+	if (!l || !fresh || fresh->state != DP_FLOW_OPEN || fresh->slot != old->slot ||
+	    fresh->use_count != old->use_count)
+		return 0;
+	return !dp_svc_is_loose(l->svc_idx) && dp_ago_s(old->seen_s) <= DP_IDLE_UDP_NEW_S;
+}
+
 /* Claims a reverse key for a new flow; hop.cport_be says which. Nobody's key first, then that of a flow that is over.
  * 0 or the reason to drop. */
 static __noinline enum dp_reason dp_rev_claim(struct dp_work *w)
@@ -207,6 +227,8 @@ static __noinline enum dp_reason dp_rev_claim(struct dp_work *w)
 			if (dp_rev_stand(r, proto, 0) > over)
 				continue;
 			(void)dp_rev_lose(w, r);
+		} else if (dp_rev_continues(&w->rev, r)) {
+			w->rev.state = DP_FLOW_ANSWERED;
 		}
 		*r = w->rev;
 		return 0;
@@ -222,14 +244,6 @@ static __always_inline int dp_local_is_family(const struct dp_local *l, __u32 fa
 static __always_inline int dp_local_is_of(const struct dp_local *l, __u32 svc_idx)
 {
 	return l && l->live && svc_idx && l->svc_idx == svc_idx;
-}
-
-/* Does each packet stand alone (hash=packet)? */
-static __always_inline int dp_svc_is_loose(__u32 svc_idx)
-{
-	struct dp_svc *svc = dp_svc_get(svc_idx);
-
-	return svc && svc->hash == DP_HASH_PACKET;
 }
 
 /* Which backend here takes a new flow of choice.svc_idx: the token's, else our own choice. hop.slot and 0, or the reason. */
@@ -268,7 +282,7 @@ static __always_inline enum dp_reason dp_flow_new(struct dp_work *w)
 	if (rc)
 		return rc;
 	dp_bport_note(&w->pkt, l, &w->hop);
-	if (w->pkt.l4_proto != IPPROTO_TCP || dp_is_syn(&w->pkt))
+	if (!dp_is_midstream(&w->pkt) && !(w->rev.state & DP_FLOW_ANSWERED))
 		dp_outcome_begun();
 	if (w->pkt.l4_proto != IPPROTO_TCP) {
 		(void)dp_client_note(0);

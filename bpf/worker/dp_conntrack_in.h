@@ -122,6 +122,8 @@ static __always_inline enum dp_step dp_flow_begin(struct __sk_buff *skb, struct 
 		return DP_STOP(rc, TC_ACT_SHOT);
 	if (w->pkt.l4_proto != IPPROTO_TCP)
 		(void)dp_affinity_note(w->hop.slot, DP_AFFINITY_NEW);
+	if (DP_RARE(w->rev.state & DP_FLOW_ANSWERED)) /* see dp_rev_continues() */
+		(void)dp_flow_prove(skb);
 	return DP_GO;
 }
 

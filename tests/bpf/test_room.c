@@ -340,6 +340,67 @@ static void test_young_when_a_service_is_flooded_then_others_keep_their_requests
 		reply(&(struct flow){.port = port}, 0);
 }
 
+static uint32_t set_of(const struct flow *f, enum dp_young_kind kind)
+{
+	struct dp_flow_fwd_key fwd = {
+		.cport_be = htons(f->port), .vport_be = htons(80), .l4_proto = proto_of(f)};
+	struct dp_flow_rev_key rev = rev_key(f);
+	const void *key = kind == DP_YOUNG_FWD ? (void *)&fwd : &rev;
+	uint32_t tag;
+
+	bf_addr(BF_CLIENT4, fwd.client);
+	bf_addr(vip_of[f->service], fwd.vip);
+	return dp_young_place(dp_young_digest(BF_MARK, key), kind, BF_YOUNG_SETS, &tag);
+}
+
+/* One flow more than a set holds sends twice, in strict rotation. */
+static void check_rotation(void **state, enum dp_young_kind kind, bool is_answered)
+{
+	enum { RIVALS = DP_YOUNG_WAYS + 1 };
+	struct flow rival[RIVALS] = {{.port = 10000}};
+
+	begin(state, DP_HASH_5TUPLE);
+	for (unsigned int i = 1; i < RIVALS; i++) {
+		rival[i].port = rival[i - 1].port + 1;
+		while (set_of(&rival[i], kind) != set_of(&rival[0], kind))
+			rival[i].port++;
+	}
+	for (unsigned int i = 0; i < 2 * RIVALS; i++) {
+		request(&rival[i % RIVALS], 0, DP_R_DELIVERED_HOST);
+		if (is_answered)
+			reply(&rival[i % RIVALS], 0);
+	}
+	assert_int_equal(room().held, is_answered ? RIVALS : 0);
+}
+
+static void test_young_when_flows_rotate_in_a_set_then_answered_ones_are_assured(void **state)
+{
+	check_rotation(state, DP_YOUNG_REV, false);
+	check_rotation(state, DP_YOUNG_REV, true);
+	check_rotation(state, DP_YOUNG_FWD, false);
+	check_rotation(state, DP_YOUNG_FWD, true);
+}
+
+/* Most flows lose both entries at first. The others become assured, which makes room. */
+static void test_young_when_flows_rotate_in_an_overfull_table_then_all_are_assured(void **state)
+{
+	enum {
+		CAPACITY = BF_YOUNG_SETS / 2 * DP_YOUNG_WAYS,
+		RIVALS = CAPACITY * 3 / 2,
+		ROUNDS = 8
+	};
+
+	begin(state, DP_HASH_5TUPLE);
+	put("dp_room", 0, &(struct dp_room){.entries = BF_FLOWS_MAX});
+	for (unsigned int i = 0; i < ROUNDS * RIVALS; i++) {
+		const struct flow f = {.port = (uint16_t)(10000 + i % RIVALS)};
+
+		request(&f, 0, DP_R_DELIVERED_HOST);
+		reply(&f, 0);
+	}
+	assert_int_equal(room().held, RIVALS);
+}
+
 /* ---- single cases */
 
 static void test_syn_when_full_and_edgefwd_is_stopped_then_served(void **state)
@@ -455,6 +516,10 @@ int main(void)
 		cmocka_unit_test(test_young_when_a_set_is_full_then_the_least_valuable_goes),
 		cmocka_unit_test(
 			test_young_when_a_service_is_flooded_then_others_keep_their_requests),
+		cmocka_unit_test(
+			test_young_when_flows_rotate_in_a_set_then_answered_ones_are_assured),
+		cmocka_unit_test(
+			test_young_when_flows_rotate_in_an_overfull_table_then_all_are_assured),
 		cmocka_unit_test(test_syn_when_full_and_edgefwd_is_stopped_then_served),
 		cmocka_unit_test(test_connection_when_its_client_has_vanished_then_expired),
 		cmocka_unit_test(test_connection_when_a_window_update_is_unanswered_then_kept),
