@@ -21,12 +21,18 @@
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/lib/dp_work.h"
 
+/* To a VIP with DP_VIP_REJECT, on a port without a service; or to a service with DP_SVC_REJECT.
+ * XDP lets as many through as one CPU may answer. */
 static __always_inline enum dp_step dp_edge_reject(void *ctx, enum dp_reason reason,
 						   const enum dp_caller by)
 {
 	if (by == DP_BY_TRACE)
 		return DP_DROP(by, DP_R_REJECTED);
-	return dp_stop(by == DP_BY_XDP ? dp_reject_xdp() : dp_reject_tc(ctx, reason));
+	if (by == DP_BY_TC)
+		return dp_stop(dp_reject_tc(ctx, reason));
+	if (!dp_rate_take(DP_RATE_REJECT, DP_RATE_ERROR_MAX))
+		return DP_DROP(by, DP_R_ICMP_LIMITED);
+	return DP_STOP(DP_R_XDP_PASS, XDP_PASS);
 }
 
 /* Limits and lists, where the service has some: DP_GO, or the outcome. */
@@ -113,7 +119,7 @@ static __always_inline enum dp_step dp_edge(void *ctx, struct dp_work *w, enum d
 		return DP_IS_PASS;
 	if (is_public && (vip->flags & DP_VIP_SHARED) &&
 	    ((vip->flags & DP_VIP_REMOTE) || dp_share_is_delivered(ctx, by != DP_BY_TC) ||
-	     !dp_share_has_service(ctx, p, vip, by != DP_BY_TC)))
+	     !dp_share_has_service(ctx, w, vip, by != DP_BY_TC)))
 		return DP_IS_PASS;
 	if (parse_rc)
 		return DP_DROP(by, parse_rc);

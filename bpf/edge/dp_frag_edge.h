@@ -37,9 +37,7 @@ __noinline enum dp_reason dp_frag_edge_in(void)
 	reason = dp_frag_follow(w, DP_FRAG_EDGE_IN, &f);
 	if (reason || !f)
 		return reason;
-	w->choice.svc_idx = f->svc_idx;
-	w->choice.row = 0;
-	w->choice.prev_idx = 0;
+	w->choice = (struct dp_choice){.svc_idx = f->svc_idx};
 	/* Where its first fragment went. */
 	if (!f->svc_idx)
 		return dp_pick_block(f->row, &w->choice);
@@ -62,8 +60,7 @@ __noinline enum dp_step dp_frag_edge_out(void)
 	if (w->pkt.frag == DP_FRAG_FIRST) {
 		if (!dp_is_tcp_udp(&w->pkt))
 			return DP_STOP(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
-		__builtin_memset(&w->frag, 0, sizeof(w->frag));
-		w->frag.node_idx = w->tunnel.from_idx;
+		w->frag = (struct dp_frag){.node_idx = w->tunnel.from_idx};
 		return dp_frag_put(w, DP_FRAG_EDGE_OUT) ? DP_STOP(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT)
 							: DP_GO;
 	}

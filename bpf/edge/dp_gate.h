@@ -88,13 +88,9 @@ static __always_inline void dp_addr_mask(__u8 *addr, __u32 bits)
 static __always_inline void dp_source_key(const struct dp_pkt *p, __u32 svc_idx,
 					  const struct dp_svc *svc, struct dp_source_key *key)
 {
-	__u32 bits = p->family == 4 ? svc->prefix4 : svc->prefix6;
+	/* Without a policy, a source is one IPv4 address, or the IPv6 prefix of a household. */
+	__u32 bits = p->family == 4 ? 96 + (svc->prefix4 ?: 32) : svc->prefix6 ?: 64;
 
-	/* 0 is not said: an address, or what a household gets. */
-	if (p->family == 4)
-		bits = 96 + (bits && bits < 32 ? bits : 32);
-	else
-		bits = bits ? bits : 64;
 	dp_addr_copy(key->addr, p->src);
 	dp_addr_mask(key->addr, bits);
 	key->svc_idx = svc_idx;
@@ -144,7 +140,7 @@ static __always_inline int dp_may_begin_flow(const struct dp_pkt *p)
 /* Counts a dropped packet for its service. `limited` is its number of segments, or 0 if it had no backend. */
 static __always_inline void dp_count_drop(const struct dp_work *w, __u32 limited)
 {
-	struct dp_service_stat *s = bpf_map_lookup_elem(&dp_svc_stat, &w->choice.svc_idx);
+	struct dp_service_stat *s = dp_array_at(&dp_svc_stat, w->choice.svc_idx);
 
 	if (s)
 		s->drops += DP_DROPS(limited, dp_may_begin_flow(&w->pkt));

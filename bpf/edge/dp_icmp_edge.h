@@ -57,46 +57,31 @@ __noinline enum dp_reason dp_icmp_pick(void)
 	return dp_pick(&w->embed, svc, self, &w->choice);
 }
 
-/* The type's word and the checksum behind it, turned from a question into its answer. */
-static __always_inline void dp_echo_turn(__u16 icmp[2], __u32 family)
+/* Sets the first byte of a word that its checksum follows: IPv4's TTL, or ICMP's type. Returns 0 on success. */
+static __always_inline int dp_echo_put(void *ctx, const enum dp_caller by, __u32 off, __u8 value)
 {
-	__u16 old = icmp[0];
+	__u16 word[2], old;
 
-	*(__u8 *)icmp = family == 4 ? DP_ICMP4_ECHO_REPLY : DP_ICMP6_ECHO_REPLY;
-	icmp[1] = dp_csum_apply(icmp[1], dp_csum_word(old, icmp[0]));
+	if (dp_load_by(ctx, by, off, word, sizeof(word)))
+		return -1;
+	old = word[0];
+	*(__u8 *)word = value;
+	word[1] = dp_csum_apply(word[1], dp_csum_word(old, word[0]));
+	return (int)dp_store_by(ctx, by, off, word, sizeof(word));
 }
 
 /* Swapping the addresses leaves the checksums as they are; the type changes, and the TTL. */
 static __always_inline int dp_echo_rewrite(void *ctx, const enum dp_caller by, struct dp_pkt *p)
 {
-	__u16 icmp[2], ttl[2];
-	__be32 addr[2];
 	__u8 hops = DP_ANSWER_TTL;
 
-	if (p->family == 4) {
-		/* TTL and protocol, then the header's checksum. */
-		if (dp_load_by(ctx, by, p->l3_off + offsetof(struct iphdr, ttl), ttl, sizeof(ttl)))
-			return -1;
-		addr[0] = ttl[0];
-		*(__u8 *)ttl = DP_ANSWER_TTL;
-		ttl[1] = dp_csum_apply(ttl[1], dp_csum_word((__u16)addr[0], ttl[0]));
-		addr[0] = ((const dp_word32 *)p->dst)[3];
-		addr[1] = ((const dp_word32 *)p->src)[3];
-		if (dp_store_by(ctx, by, p->l3_off + offsetof(struct iphdr, ttl), ttl,
-				sizeof(ttl)) ||
-		    dp_store_by(ctx, by, p->l3_off + offsetof(struct iphdr, saddr), addr,
-				sizeof(addr)))
-			return -1;
-	} else if (dp_store_by(ctx, by, p->l3_off + offsetof(struct ipv6hdr, hop_limit), &hops,
-			       1) ||
-		   dp_store_by(ctx, by, p->l3_off + offsetof(struct ipv6hdr, saddr), p->dst, 16) ||
-		   dp_store_by(ctx, by, p->l3_off + offsetof(struct ipv6hdr, daddr), p->src, 16)) {
+	if (dp_swap_addrs(ctx, by, p->l3_off, p->family))
 		return -1;
-	}
-	if (dp_load_by(ctx, by, p->l4_off, icmp, sizeof(icmp)))
-		return -1;
-	dp_echo_turn(icmp, p->family);
-	return (int)dp_store_by(ctx, by, p->l4_off, icmp, sizeof(icmp));
+	if (p->family == 4)
+		return dp_echo_put(ctx, by, p->l3_off + offsetof(struct iphdr, ttl), hops) ||
+		       dp_echo_put(ctx, by, p->l4_off, DP_ICMP4_ECHO_REPLY);
+	return dp_store_by(ctx, by, p->l3_off + offsetof(struct ipv6hdr, hop_limit), &hops, 1) ||
+	       dp_echo_put(ctx, by, p->l4_off, DP_ICMP6_ECHO_REPLY);
 }
 
 /* Sent to our link address, or to everybody's? */
@@ -113,7 +98,7 @@ static __always_inline enum dp_step dp_echo(void *ctx, const enum dp_caller by, 
 		return DP_DROP(by, DP_R_ICMP_UNKNOWN);
 	if (!dp_rate_take(DP_RATE_ECHO, DP_RATE_ECHO_MAX))
 		return DP_DROP(by, DP_R_ICMP_LIMITED);
-	if (dp_echo_rewrite(ctx, by, p) || dp_eth_turn(ctx, by))
+	if (dp_echo_rewrite(ctx, by, p) || dp_swap_bytes(ctx, by, 0, ETH_ALEN))
 		return DP_DROP(by, DP_R_ENCAP_FAILED);
 	return DP_STOP(DP_R_ECHO_ANSWERED, by == DP_BY_TC ? dp_send_back(ctx) : XDP_TX);
 }

@@ -88,10 +88,9 @@ __noinline enum dp_end dp_too_big(struct __sk_buff *skb, __u32 mtu)
 __noinline enum dp_end dp_reply_too_big(struct __sk_buff *skb)
 {
 	const enum dp_end dropped = DP_OUT(DP_R_REPLY_TOO_BIG, TC_ACT_SHOT);
-	struct dp_host *host = dp_host_get();
 	struct dp_work *w = dp_work_get();
 
-	if (!w || !host || dp_reply_error_make(skb))
+	if (!w || dp_reply_error_make(skb))
 		return dropped;
 	w->wrap.node_idx = w->tunnel.from_idx;
 	w->wrap.key = DP_GRE_KEY(0, 0);
@@ -149,16 +148,6 @@ __noinline int dp_reset_make(struct __sk_buff *skb)
 	if (dp_store(skb, w->pkt.l4_off, &reset, sizeof(reset)))
 		return -1;
 	return -dp_answer_put(skb, w, IPPROTO_TCP, sizeof(reset));
-}
-
-/* To a VIP with DP_VIP_REJECT, on a port without a service; or to a service with DP_SVC_REJECT.
- * XDP lets as many through as one CPU may answer. */
-/* Work: none. */
-__noinline enum dp_end dp_reject_xdp(void)
-{
-	if (!dp_rate_take(DP_RATE_REJECT, DP_RATE_ERROR_MAX))
-		return DP_OUT(DP_R_ICMP_LIMITED, XDP_DROP);
-	return DP_OUT(DP_R_XDP_PASS, XDP_PASS);
 }
 
 static __always_inline int dp_refusal_make(struct __sk_buff *skb, const struct dp_pkt *p)

@@ -43,9 +43,7 @@ static __always_inline int dp_quic_is_servers(__u8 first, __u32 version)
 /* What dp_quic said lately, so that a connection's packets cost no hash lookup. By a hash of the key; per CPU. */
 struct dp_quic_seen {
 	__u32 gen;
-	__u32 svc_id;
-	__u32 server_id;
-	__u32 family;
+	struct dp_quic_key key;
 	__u32 backend_idx; /* 0: nothing is remembered here */
 	__u32 pad;
 };
@@ -66,16 +64,14 @@ static __always_inline __u32 dp_quic_backend(const struct dp_quic_key *key)
 		return 0;
 	/* Read first: what is looked up now holds for this number, or for one that is no longer asked for. */
 	gen = *(volatile __u32 *)&ctl->quic_gen;
-	if (seen->backend_idx && seen->gen == gen && seen->server_id == key->server_id &&
-	    seen->svc_id == key->svc_id && seen->family == key->family)
+	if (seen->backend_idx && seen->gen == gen && seen->key.server_id == key->server_id &&
+	    seen->key.svc_id == key->svc_id && seen->key.family == key->family)
 		return seen->backend_idx;
 	idx = bpf_map_lookup_elem(&dp_quic, key);
 	if (!idx)
 		return 0;
 	seen->gen = gen;
-	seen->svc_id = key->svc_id;
-	seen->server_id = key->server_id;
-	seen->family = key->family;
+	seen->key = *key;
 	seen->backend_idx = *idx;
 	return *idx;
 }
@@ -157,19 +153,14 @@ __noinline enum dp_step dp_quic_tc(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	__u32 bytes, off;
-	long rc;
 
 	if (!w)
 		return DP_GO;
 	bytes = dp_quic_bytes(&w->pkt);
 	off = w->pkt.l4_off + sizeof(struct udphdr);
-	if (bytes == DP_QUIC_LONG_BYTES)
-		rc = bpf_skb_load_bytes(skb, off, w->bytes, DP_QUIC_LONG_BYTES);
-	else if (bytes == DP_QUIC_SHORT_BYTES)
-		rc = bpf_skb_load_bytes(skb, off, w->bytes, DP_QUIC_SHORT_BYTES);
-	else
+	if (!bytes || bpf_skb_load_bytes(skb, off, w->bytes, dp_within(bytes, DP_QUIC_LONG_BYTES)))
 		return DP_GO;
-	return rc ? DP_GO : dp_quic_choose(w, w->bytes, bytes);
+	return dp_quic_choose(w, w->bytes, bytes);
 }
 
 #endif

@@ -43,8 +43,7 @@ DP_MMAP_ARRAY(dp_owners, struct dp_owners, DP_OWNERS_ENTRIES(1 << 20));
 
 static __always_inline __u32 dp_plain_owner(__u32 row)
 {
-	__u32 at = row / DP_OWNERS_ROWS;
-	const volatile struct dp_owners *owners = bpf_map_lookup_elem(&dp_owners, &at);
+	const volatile struct dp_owners *owners = dp_array_at(&dp_owners, row / DP_OWNERS_ROWS);
 
 	return owners ? owners->of[row % DP_OWNERS_ROWS] : 0;
 }

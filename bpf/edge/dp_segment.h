@@ -48,7 +48,7 @@ static __always_inline struct dp_segment_vip *dp_segment_find4(const struct __sk
 static __always_inline int dp_segment_is_unattended(void)
 {
 	__u64 now_s = bpf_ktime_get_ns() / 1000000000ull;
-	struct dp_beat *beat = dp_only_entry(&dp_beat);
+	struct dp_beat *beat = dp_array_at(&dp_beat, 0);
 
 	return !beat || now_s >= beat->edged_s + DP_SEGMENT_SILENT_S ||
 	       now_s >= beat->edgefwd_s + DP_SEGMENT_SILENT_S;

@@ -41,12 +41,7 @@ static __always_inline struct dp_node *dp_row_node(__u32 row, struct dp_choice *
 	return dp_backend_node(*(volatile __u32 *)&r->owner, c);
 }
 
-static __always_inline int dp_row_usable(__u32 row, struct dp_choice *c)
-{
-	return !!dp_row_node(row, c);
-}
-
-/* Is only its node's state against it? c: as dp_row_usable() left it. Until the table is rebuilt, the substitute of a suspect owner asks it as it asks a previous one: its flows are there, and in no
+/* Is only its node's state against it? c: as dp_row_node() left it. Until the table is rebuilt, the substitute of a suspect owner asks it as it asks a previous one: its flows are there, and in no
  * other row's past. Where nobody else can serve it gets the packets itself: what is lost there would be dropped here. */
 static __always_inline int dp_owner_is_suspect(const struct dp_choice *c)
 {
@@ -72,7 +67,7 @@ __noinline __u32 dp_subst_find(__u32 offset, __u32 first, __u32 rows)
 	for (__u32 try = 1; try <= DP_SUBST_TRIES; try++) {
 		__u32 row = offset + dp_row_subst(first, try, rows);
 
-		if (dp_row_usable(row, &c))
+		if (dp_row_node(row, &c))
 			return row;
 		if (suspect == ~0u && dp_owner_is_suspect(&c))
 			suspect = row | DP_SUBST_SUSPECT;
@@ -102,7 +97,7 @@ __noinline int dp_avoid_lossy(struct dp_choice *c, __u32 offset, __u32 rows)
 	struct dp_choice other = {};
 
 	for (__u32 try = 1; c && rows && try <= DP_SUBST_TRIES; try++) {
-		if (!dp_row_usable(offset + dp_row_subst(c->row - offset, try, rows), &other) ||
+		if (!dp_row_node(offset + dp_row_subst(c->row - offset, try, rows), &other) ||
 		    dp_owner_is_lossy(&other))
 			continue;
 		other.svc_idx = c->svc_idx;
@@ -138,11 +133,11 @@ static __always_inline enum dp_reason dp_pick_row(const struct dp_svc *svc, __u3
 			return 0;
 		if (other == ~0u)
 			return DP_R_NO_BACKEND;
-		return dp_row_usable(other & ~DP_SUBST_SUSPECT, c) || dp_owner_is_suspect(c)
+		return dp_row_node(other & ~DP_SUBST_SUSPECT, c) || dp_owner_is_suspect(c)
 			       ? 0
 			       : DP_R_NO_BACKEND;
 	}
-	if (!dp_row_usable(other, c))
+	if (!dp_row_node(other, c))
 		return DP_R_NO_BACKEND;
 	if (suspect_idx)
 		c->prev_idx = suspect_idx;

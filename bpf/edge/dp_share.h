@@ -29,40 +29,28 @@ static __always_inline int dp_share_is_delivered(void *ctx, const int is_xdp)
 __noinline int dp_share_follows(void)
 {
 	struct dp_work *w = dp_work_get();
-	struct dp_frag *f;
 
 	if (!w)
 		return 0;
-	dp_frag_key_set(w, DP_FRAG_EDGE_IN);
-	if (w->pkt.frag == DP_FRAG_FIRST) {
-		/* The sender may have used this id for a service a moment ago. */
-		bpf_map_delete_elem(&dp_frag, &w->frag_key);
-		return 0;
-	}
-	f = bpf_map_lookup_elem(&dp_frag, &w->frag_key);
-	return f && dp_now_s() - f->seen_s <= DP_FRAG_IDLE_S;
-}
-
-/* Is dp_work.embed a reply of a service on the address that the error goes to? */
-/* Work: reads embed, pkt. */
-__noinline int dp_share_quotes_service(void)
-{
-	struct dp_work *w = dp_work_get();
-
-	return w && dp_addr_same(w->embed.dst, w->pkt.dst) &&
-	       dp_port_word(w->pkt.dst, w->embed.l4_proto, w->embed.dport_be);
+	if (w->pkt.frag != DP_FRAG_FIRST)
+		return !!dp_frag_find(w, DP_FRAG_EDGE_IN);
+	dp_frag_forget(w, DP_FRAG_EDGE_IN);
+	return 0;
 }
 
 /* For dp_work.pkt, which goes to a shared address. `is_xdp` is a constant in each caller. */
-static __always_inline int dp_share_has_service(void *ctx, const struct dp_pkt *p,
+static __always_inline int dp_share_has_service(void *ctx, const struct dp_work *w,
 						const struct dp_vip *vip, const int is_xdp)
 {
+	const struct dp_pkt *p = &w->pkt;
+
 	if (dp_svc_on_port(vip, p->l4_proto, p->dport_be))
 		return 1;
 	if (p->frag)
 		return dp_share_follows();
 	return dp_is_icmp(p) && !(is_xdp ? dp_embed_xdp(ctx) : dp_embed_tc(ctx, 1)) &&
-	       dp_share_quotes_service();
+	       dp_addr_same(w->embed.dst, p->dst) &&
+	       dp_svc_on_port(vip, w->embed.l4_proto, w->embed.dport_be);
 }
 
 #endif

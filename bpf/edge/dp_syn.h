@@ -156,7 +156,7 @@ static __always_inline int dp_syn_is_syn(const struct dp_pkt *p)
 static __always_inline int dp_syn_is_asked(const struct dp_pkt *p, struct dp_gate *g,
 					   const struct dp_svc *svc, __u32 is_dry)
 {
-	if (!svc->syn_pps || !dp_syn_is_syn(p))
+	if (!dp_syn_is_syn(p))
 		return 0;
 	if (g->syn_until > dp_meter_now() && dp_syn_is_proved(p))
 		return 0;
@@ -186,7 +186,7 @@ static __always_inline enum dp_reason dp_syn_tc(const struct dp_pkt *p, struct d
 	__u64 now = dp_meter_now(), spare = p->frag ? 0 : dp_meter_second() / 8;
 	__u32 is_flood = g->syn_until > now;
 
-	if (!svc->syn_pps || !dp_syn_is_syn(p))
+	if (!dp_syn_is_syn(p))
 		return 0;
 	if (is_flood && dp_syn_is_proved(p))
 		return 0;

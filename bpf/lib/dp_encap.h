@@ -300,16 +300,10 @@ static __always_inline int dp_send_mesh(const struct dp_host *host)
 /* Work: none. */
 __noinline int dp_decap(struct __sk_buff *skb, __u32 strip, __u32 outer_family, __u32 inner_family)
 {
-	const __u32 grow = sizeof(struct ipv6hdr) - sizeof(struct iphdr);
-
-	if (outer_family == 4 && inner_family == 6) {
-		if (bpf_skb_change_proto(skb, bpf_htons(ETH_P_IPV6), 0))
+	if (outer_family != inner_family) {
+		if (bpf_skb_change_proto(skb, dp_eth_proto(inner_family), 0))
 			return -1;
-		strip += grow;
-	} else if (outer_family == 6 && inner_family == 4) {
-		if (bpf_skb_change_proto(skb, bpf_htons(ETH_P_IP), 0))
-			return -1;
-		strip -= grow;
+		strip += dp_ip_bytes(inner_family) - dp_ip_bytes(outer_family);
 	}
 	/* A merged packet that keeps its GRE mark loses the uplink's segmentation offload. A kernel without the flag changes nothing. */
 	if (skb->gso_size && !bpf_skb_adjust_room(skb, -(__s32)strip, BPF_ADJ_ROOM_MAC,

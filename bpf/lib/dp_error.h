@@ -17,13 +17,23 @@
 
 #define DP_ANSWER_TTL 64
 
-/* The link header, back to who sent it. */
-static __always_inline int dp_eth_turn(void *ctx, const enum dp_caller by)
+/* Swaps two adjacent addresses or ports of `half` bytes each, which changes no checksum. Returns 0 on success. */
+static __always_inline int dp_swap_bytes(void *ctx, const enum dp_caller by, __u32 off,
+					 const __u32 half)
 {
-	__u8 mac[12];
+	__u8 both[2 * sizeof(struct in6_addr)];
 
-	return dp_load_by(ctx, by, 0, mac + 6, 6) || dp_load_by(ctx, by, 6, mac, 6) ||
-	       dp_store_by(ctx, by, 0, mac, sizeof(mac));
+	return dp_load_by(ctx, by, off, both + half, half) ||
+	       dp_load_by(ctx, by, off + half, both, half) ||
+	       dp_store_by(ctx, by, off, both, 2 * half);
+}
+
+static __always_inline int dp_swap_addrs(void *ctx, const enum dp_caller by, __u32 l3_off,
+					 __u32 family)
+{
+	if (family == 4)
+		return dp_swap_bytes(ctx, by, l3_off + offsetof(struct iphdr, saddr), 4);
+	return dp_swap_bytes(ctx, by, l3_off + offsetof(struct ipv6hdr, saddr), 16);
 }
 
 /* An answer goes back by the interface of its question: out of it, or, to what this machine sends itself, into it. */
@@ -83,7 +93,6 @@ static __always_inline __u32 dp_quote_cut(struct __sk_buff *skb, struct dp_work 
 	__u32 off = w->pkt.l3_off + dp_fixed_header(&w->pkt), exts = w->pkt.l4_off - off;
 	__u32 end = w->pkt.l3_off + w->pkt.l3_bytes, bytes, check_off;
 	int is_partial;
-	__s64 sum;
 
 	if (!w->pkt.l3_bytes || end > skb->len)
 		end = skb->len;
@@ -102,13 +111,12 @@ static __always_inline __u32 dp_quote_cut(struct __sk_buff *skb, struct dp_work 
 	if (!is_partial) {
 		if (bpf_skb_store_bytes(skb, off, w->bytes, bytes, BPF_F_RECOMPUTE_CSUM))
 			return 0;
-		sum = bpf_csum_diff(0, 0, (__be32 *)w->bytes, bytes, 0);
-		*ret_sum = (__u32)sum;
+		*ret_sum = (__u32)bpf_csum_diff(0, 0, (__be32 *)w->bytes, bytes, 0);
 		return bytes;
 	}
 	check_off = dp_csum_off(exts, w->pkt.l4_proto);
-	sum = exts ? bpf_csum_diff(0, 0, (__be32 *)w->bytes, exts, 0) : 0;
-	*ret_sum = (__u64)(__u32)sum + (__u16) ~*(__u16 *)(w->bytes + check_off);
+	*ret_sum = exts ? (__u32)bpf_csum_diff(0, 0, (__be32 *)w->bytes, exts, 0) : 0;
+	*ret_sum += (__u16) ~*(__u16 *)(w->bytes + check_off);
 	return bytes;
 }
 
@@ -131,7 +139,7 @@ static __always_inline int dp_answer_put(struct __sk_buff *skb, struct dp_work *
 {
 	dp_answer_fill(w->bytes, &w->pkt, w->pkt.family, l4_proto, l4_bytes);
 	return dp_store(skb, DP_ETH_BYTES, w->bytes, dp_ip_bytes(w->pkt.family)) ||
-	       dp_eth_turn(skb, DP_BY_TC);
+	       dp_swap_bytes(skb, DP_BY_TC, 0, ETH_ALEN);
 }
 
 /* Makes the packet an ICMP error about itself, type_code being type * 256 +

@@ -31,6 +31,27 @@ static __always_inline void dp_frag_key_set(struct dp_work *w, __u32 where)
 	w->frag_key.where = (__u8)where;
 }
 
+static __always_inline void *dp_frag_map(const __u32 where)
+{
+	return where == DP_FRAG_WORKER_OUT ? (void *)&dp_frag_out : &dp_frag;
+}
+
+static __always_inline struct dp_frag *dp_frag_find(struct dp_work *w, __u32 where)
+{
+	struct dp_frag *f;
+
+	dp_frag_key_set(w, where);
+	f = bpf_map_lookup_elem(dp_frag_map(where), &w->frag_key);
+	return f && (__s32)(dp_now_s() - f->seen_s) <= (__s32)DP_FRAG_IDLE_S ? f : 0;
+}
+
+/* The first fragment is not ours. Nor are those that follow it, although an earlier datagram may have had their id. */
+static __always_inline void dp_frag_forget(struct dp_work *w, __u32 where)
+{
+	dp_frag_key_set(w, where);
+	bpf_map_delete_elem(dp_frag_map(where), &w->frag_key);
+}
+
 /* Bytes of the datagram that are in this fragment; 0: its headers fill it, or more than that. */
 static __always_inline __u32 dp_frag_bytes(const struct dp_pkt *p)
 {
@@ -45,9 +66,7 @@ static __always_inline int dp_frag_put(struct dp_work *w, __u32 where)
 	dp_frag_key_set(w, where);
 	w->frag.seen_s = dp_now_s();
 	w->frag.first_bytes = (__u16)dp_frag_bytes(&w->pkt);
-	if (where == DP_FRAG_WORKER_OUT)
-		return bpf_map_update_elem(&dp_frag_out, &w->frag_key, &w->frag, BPF_ANY) ? -1 : 0;
-	return bpf_map_update_elem(&dp_frag, &w->frag_key, &w->frag, BPF_ANY) ? -1 : 0;
+	return bpf_map_update_elem(dp_frag_map(where), &w->frag_key, &w->frag, BPF_ANY) ? -1 : 0;
 }
 
 /* What was recorded for the datagram of a later fragment: 0 with *ret_frag, or the reason to drop it. */
@@ -55,22 +74,16 @@ static __always_inline enum dp_reason dp_frag_follow(struct dp_work *w, __u32 wh
 						     struct dp_frag **ret_frag)
 {
 	const struct dp_pkt *p = &w->pkt;
-	__u32 now_s = dp_now_s();
-	struct dp_frag *f;
+	struct dp_frag *f = dp_frag_find(w, where);
 
-	dp_frag_key_set(w, where);
-	if (where == DP_FRAG_WORKER_OUT)
-		f = bpf_map_lookup_elem(&dp_frag_out, &w->frag_key);
-	else
-		f = bpf_map_lookup_elem(&dp_frag, &w->frag_key);
-	if (!f || now_s - f->seen_s > DP_FRAG_IDLE_S)
+	if (!f)
 		return DP_R_FRAG_NO_FIRST;
 	if (!dp_frag_bytes(p) || p->frag_at < f->first_bytes ||
 	    p->frag_at + dp_frag_bytes(p) > DP_DATAGRAM_MAX)
 		return DP_R_BAD_PACKET;
 	if (__sync_fetch_and_add(&f->count, 1) >= DP_FRAG_FOLLOWERS_MAX)
 		return DP_R_FRAG_TOO_MANY;
-	f->seen_s = now_s;
+	f->seen_s = dp_now_s();
 	*ret_frag = f;
 	/* What protocol a later fragment of IPv6 names says nothing: no step from here on may go by it. */
 	if (p->family == 6)

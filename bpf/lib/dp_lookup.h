@@ -43,17 +43,15 @@ static __always_inline struct dp_vip *dp_vip_find(const void *addr)
 /* Service index on this port, 0 = none. */
 static __always_inline __u32 dp_svc_on_port(const struct dp_vip *vip, __u8 l4_proto, __be16 port_be)
 {
-	__u32 port = bpf_ntohs(port_be), idx, *page, *svc_idx;
+	__u32 port = bpf_ntohs(port_be), *page, *svc_idx;
 	__u32 dir = l4_proto == IPPROTO_TCP ? vip->dir_tcp : vip->dir_udp;
 
 	if (!dir || (l4_proto != IPPROTO_TCP && l4_proto != IPPROTO_UDP))
 		return 0;
-	idx = dir * DP_PORTS_PER_PAGE + (port >> 8);
-	page = bpf_map_lookup_elem(&dp_portdir, &idx);
+	page = dp_array_at(&dp_portdir, dir * DP_PORTS_PER_PAGE + (port >> 8));
 	if (!page || !*page)
 		return 0;
-	idx = *page * DP_PORTS_PER_PAGE + (port & 0xff);
-	svc_idx = bpf_map_lookup_elem(&dp_portpage, &idx);
+	svc_idx = dp_array_at(&dp_portpage, *page * DP_PORTS_PER_PAGE + (port & 0xff));
 	return svc_idx ? *svc_idx : 0;
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* bpf/lib/dp_map_types.h - the macros that define maps, and the lookup in an array of one entry. */
+/* bpf/lib/dp_map_types.h - the macros that define maps, and the lookup in an array. */
 #ifndef DP_MAP_TYPES_H
 #define DP_MAP_TYPES_H
 
@@ -27,12 +27,9 @@
 #define DP_SPARSE_MAP(...) DP_MAP(BPF_MAP_TYPE_HASH, BPF_F_NO_PREALLOC, __VA_ARGS__)
 #define DP_LRU_MAP(...) DP_MAP(BPF_MAP_TYPE_LRU_HASH, 0, __VA_ARGS__)
 
-/* Looks up the entry of an array that has only one. */
-static __always_inline void *dp_only_entry(void *map)
+static __always_inline void *dp_array_at(void *map, __u32 idx)
 {
-	__u32 zero = 0;
-
-	return bpf_map_lookup_elem(map, &zero);
+	return bpf_map_lookup_elem(map, &idx);
 }
 
 #endif

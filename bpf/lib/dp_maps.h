@@ -156,11 +156,11 @@ DP_LRU_MAP(dp_frag_out, struct dp_frag_key, struct dp_frag, 4096);
 /* Hops to other nodes in the window under way, by a hash of service and node; those that share an entry share its
  * budget. Writers and readers TC, when they hop. */
 #define DP_HOPS_BITS 12
-struct dp_hops {
+struct dp_rate {
 	__u64 window;
 	__u64 used;
 };
-DP_ARRAY(dp_hops, struct dp_hops, 1 << DP_HOPS_BITS);
+DP_ARRAY(dp_hops, struct dp_rate, 1 << DP_HOPS_BITS);
 
 /* enum dp_rate_kind -> answers given in the window under way, per CPU. Writers and readers: who answers. */
 enum dp_rate_kind {
@@ -171,10 +171,6 @@ enum dp_rate_kind {
 	DP_RATE_SAMPLES = 4, /* this entry is a struct dp_see_left */
 	DP_RATE_FULL,	     /* ICMP errors for flows over a connection limit */
 	DP_RATE_KINDS
-};
-struct dp_rate {
-	__u64 window;
-	__u64 used;
 };
 DP_PERCPU_ARRAY(dp_rate, struct dp_rate, DP_RATE_KINDS);
 

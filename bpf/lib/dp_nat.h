@@ -31,12 +31,12 @@ static __always_inline __u32 dp_addr_off(const struct dp_pkt *p, __u32 is_src)
 }
 
 /* Here and below, `diff` is what the new address adds to a checksum. */
-static __always_inline int dp_nat_l3(struct __sk_buff *skb, const struct dp_pkt *p,
-				     const struct dp_nat *n, __u32 diff)
+static __always_inline int dp_nat_l3(struct __sk_buff *skb, const struct dp_pkt *p, __u32 is_src,
+				     const __u8 *addr, __u32 diff)
 {
 	if (p->family == 6)
-		return dp_store(skb, dp_addr_off(p, n->is_src), n->addr, 16);
-	return bpf_skb_store_bytes(skb, dp_addr_off(p, n->is_src), n->addr + 12, 4, 0) ||
+		return dp_store(skb, dp_addr_off(p, is_src), addr, 16);
+	return bpf_skb_store_bytes(skb, dp_addr_off(p, is_src), addr + 12, 4, 0) ||
 	       bpf_l3_csum_replace(skb, p->l3_off + offsetof(struct iphdr, check), 0, diff, 0);
 }
 
@@ -68,7 +68,21 @@ __noinline int dp_nat(struct __sk_buff *skb)
 	diff = dp_csum_addr(w->nat.is_src ? w->pkt.src : w->pkt.dst, w->nat.addr, w->pkt.family);
 	if (w->pkt.frag != DP_FRAG_LATER && dp_nat_l4(skb, &w->pkt, &w->nat, diff))
 		return -1;
-	return dp_nat_l3(skb, &w->pkt, &w->nat, diff) ? -1 : 0;
+	return dp_nat_l3(skb, &w->pkt, w->nat.is_src, w->nat.addr, diff) ? -1 : 0;
+}
+
+/* dp_nat() for a packet that later steps read: dp_work.pkt gets the new address and ports too. */
+static __always_inline int dp_nat_and_update(struct __sk_buff *skb, struct dp_work *w,
+					     const enum dp_side side, const void *addr,
+					     __be16 sport_be, __be16 dport_be)
+{
+	dp_nat_set(w, side, addr, sport_be, dport_be);
+	if (dp_nat(skb))
+		return -1;
+	dp_addr_copy(side == DP_SOURCE ? w->pkt.src : w->pkt.dst, w->nat.addr);
+	w->pkt.sport_be = w->nat.sport_be;
+	w->pkt.dport_be = w->nat.dport_be;
+	return 0;
 }
 
 #define DP_TCP_OPT_MSS 2
@@ -103,17 +117,15 @@ __noinline int dp_clamp_mss(struct __sk_buff *skb, __u32 l4_off, __u32 l4_bytes,
 			return 0;
 		__builtin_memcpy(&old_be, opt + 2, sizeof(old_be));
 		new_be = bpf_htons(mss);
+		if (bpf_skb_store_bytes(skb, off + 2, &new_be, sizeof(new_be), 0))
+			return -1;
 		/* The option may stand on an odd offset: then its two bytes count swapped. */
 		if ((off - l4_off) & 1) {
 			old_be = __builtin_bswap16(old_be);
-			if (bpf_l4_csum_replace(skb, l4_off + offsetof(struct tcphdr, check),
-						old_be, __builtin_bswap16(new_be), sizeof(new_be)))
-				return -1;
-		} else if (bpf_l4_csum_replace(skb, l4_off + offsetof(struct tcphdr, check), old_be,
-					       new_be, sizeof(new_be))) {
-			return -1;
+			new_be = __builtin_bswap16(new_be);
 		}
-		return bpf_skb_store_bytes(skb, off + 2, &new_be, sizeof(new_be), 0);
+		return (int)bpf_l4_csum_replace(skb, dp_csum_off(l4_off, IPPROTO_TCP), old_be,
+						new_be, sizeof(new_be));
 	}
 	return 0;
 }

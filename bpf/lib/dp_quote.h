@@ -2,7 +2,7 @@
 /* bpf/lib/dp_quote.h - the packet that an ICMP error quotes: read it, rewrite it, keep all checksums right.
  *
  * Checksums by hand and incrementally: ICMP never has a partial one, and what comes in wrong goes out wrong. Every store
- * is made known to skb->csum. All that changes stands at even offsets of the ICMP message.
+ * keeps skb->csum right. All that changes stands at even offsets of the ICMP message.
  */
 #ifndef DP_QUOTE_H
 #define DP_QUOTE_H
@@ -127,17 +127,6 @@ static __always_inline int dp_embed_check(struct __sk_buff *skb, __u32 off, __u6
 	return dp_store(skb, off, &now, sizeof(now));
 }
 
-/* Replaces an address of the error or of its quote, which changes sums by `diff`. *ret_icmp is as for dp_embed_check(). */
-static __always_inline int dp_icmp_put_addr(struct __sk_buff *skb, const struct dp_pkt *p,
-					    __u32 is_src, const __u8 *addr, __u64 diff,
-					    __u64 *ret_icmp)
-{
-	if (p->family == 6)
-		return dp_store(skb, dp_addr_off(p, is_src), addr, 16);
-	return dp_store(skb, dp_addr_off(p, is_src), addr + 12, 4) ||
-	       dp_embed_check(skb, p->l3_off + offsetof(struct iphdr, check), diff, 0, ret_icmp);
-}
-
 /* The quoted packet: its address on our side, its ports, its checksums. dp_work.nat has ports in the order in which they
  * stand there. *ret_icmp grows by what that changes. */
 static __always_inline int dp_embed_nat(struct __sk_buff *skb, const struct dp_work *w,
@@ -147,19 +136,17 @@ static __always_inline int dp_embed_nat(struct __sk_buff *skb, const struct dp_w
 	const struct dp_nat *n = &w->nat;
 	__u32 is_udp = e->l4_proto == IPPROTO_UDP, off;
 	__u64 addr_diff = dp_csum_addr(e->dst, n->addr, e->family), diff;
-	__be16 ports[2];
 
-	if (dp_icmp_put_addr(skb, e, !n->is_src, n->addr, addr_diff, ret_icmp))
+	if (dp_nat_l3(skb, e, !n->is_src, n->addr, addr_diff))
 		return -1;
 	diff = n->is_src ? dp_csum_word(e->sport_be, n->sport_be) +
 				   dp_csum_word(e->dport_be, n->dport_be)
 			 : dp_csum_word(e->dport_be, n->sport_be) +
 				   dp_csum_word(e->sport_be, n->dport_be);
+	/* An IPv4 header's own checksum balances its new address. */
+	*ret_icmp += diff + (e->family == 6 ? addr_diff : 0);
 	diff += addr_diff;
-	*ret_icmp += diff;
-	ports[0] = n->sport_be;
-	ports[1] = n->dport_be;
-	if (dp_store(skb, e->l4_off, ports, sizeof(ports)))
+	if (dp_store(skb, e->l4_off, &n->sport_be, 2 * sizeof(n->sport_be)))
 		return -1;
 	off = dp_csum_off(e->l4_off, e->l4_proto);
 	return dp_embed_has(w, off) ? dp_embed_check(skb, off, diff, is_udp, ret_icmp) : 0;
@@ -177,7 +164,7 @@ __noinline int dp_icmp_nat(struct __sk_buff *skb)
 		return -1;
 	addr_diff =
 		dp_csum_addr(w->nat.is_src ? w->pkt.src : w->pkt.dst, w->nat.addr, w->pkt.family);
-	if (dp_icmp_put_addr(skb, &w->pkt, w->nat.is_src, w->nat.addr, addr_diff, &ignored))
+	if (dp_nat_l3(skb, &w->pkt, w->nat.is_src, w->nat.addr, addr_diff))
 		return -1;
 	if (w->pkt.family == 6)
 		icmp += addr_diff; /* of the pseudo header */

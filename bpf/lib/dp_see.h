@@ -38,13 +38,6 @@ static __always_inline int dp_see_turn(__u32 *left, __u32 every)
 	return 1;
 }
 
-static __always_inline struct dp_see_left *dp_see_left_get(void)
-{
-	__u32 kind = DP_RATE_SAMPLES;
-
-	return bpf_map_lookup_elem(&dp_rate, &kind);
-}
-
 #define DP_SEE_CAPTURE_ONLY 1ull /* no time was taken */
 
 /* 0: nobody looks at this packet. */
@@ -55,7 +48,7 @@ static __always_inline __u64 dp_see_begin(void)
 
 	if (!ctl || !(ctl->hist_every | ctl->capture_every))
 		return 0;
-	left = dp_see_left_get();
+	left = dp_array_at(&dp_rate, DP_RATE_SAMPLES);
 	if (left && ctl->hist_every && dp_see_turn(&left->hist, ctl->hist_every))
 		return bpf_ktime_get_ns();
 	return ctl->capture_every ? DP_SEE_CAPTURE_ONLY : 0;
@@ -98,7 +91,7 @@ __noinline int dp_see_time(__u64 began_ns, __u32 hook)
 /* Is this one to be captured? */
 static __always_inline int dp_see_wants(__u32 reason)
 {
-	struct dp_see_left *left = dp_see_left_get();
+	struct dp_see_left *left = dp_array_at(&dp_rate, DP_RATE_SAMPLES);
 	struct dp_ctl *ctl = dp_ctl_get();
 	__u64 want[2];
 

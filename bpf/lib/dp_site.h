@@ -17,7 +17,7 @@ DP_ARRAY(dp_site, struct dp_site, 1);
 
 static __always_inline struct dp_site *dp_site_get(void)
 {
-	return dp_has_site ? dp_only_entry(&dp_site) : 0;
+	return dp_has_site ? dp_array_at(&dp_site, 0) : 0;
 }
 
 /* The Ethernet next hop towards another node, on a fabric or inside a site. 0: there is none. */

@@ -11,7 +11,7 @@ DP_MMAP_ARRAY(dp_transit, struct dp_transit, 1);
 
 static __always_inline struct dp_transit *dp_transit_get(void)
 {
-	return dp_only_entry(&dp_transit);
+	return dp_array_at(&dp_transit, 0);
 }
 
 static __always_inline struct dp_transit_peer *dp_transit_peer(__u32 node_idx)
@@ -36,13 +36,13 @@ static __always_inline void dp_transit_sent(__u32 node_idx, __u32 key, __u32 byt
 		dp_lanes_mark(&peer->tunnel.tried, DP_LANE_OF_TOKEN(key) | DP_LANE_OF_SIZE(bytes));
 }
 
-/* Here and below, t is the result of dp_transit_get(), so that a reply needs only one lookup. */
-static __always_inline void dp_transit_heard(struct dp_transit *t, __u32 node_idx, __u32 key,
-					     __u32 bytes)
+static __always_inline void dp_transit_heard(__u32 node_idx, __u32 key, __u32 bytes)
 {
-	if (t)
-		dp_lanes_mark(&t->peer[node_idx % DP_NODE_MAX].heard,
-			      DP_LANE_OF_TOKEN(key) | DP_LANE_OF_SIZE(bytes));
+	struct dp_transit_peer *peer = dp_transit_peer(node_idx);
+
+	dp_mark_heard(node_idx);
+	if (peer)
+		dp_lanes_mark(&peer->heard, DP_LANE_OF_TOKEN(key) | DP_LANE_OF_SIZE(bytes));
 }
 
 static __always_inline __u32 dp_transit_place(const void *client)

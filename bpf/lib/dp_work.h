@@ -106,7 +106,6 @@ struct dp_path {
 	__u32 hook;	    /* enum dp_reply_hook, on the way out */
 	__u32 packets;	    /* that it stands for; making room forgets it */
 	__u32 relay_idx;    /* of a packet from the mesh device; 0 = it came directly */
-	__u32 pad;
 };
 
 /* What dp_nat() writes. */
@@ -195,22 +194,22 @@ DP_PERCPU_ARRAY(dp_work, struct dp_work, 1);
 
 static __always_inline struct dp_work *dp_work_get(void)
 {
-	return dp_only_entry(&dp_work);
+	return dp_array_at(&dp_work, 0);
 }
 
 static __always_inline struct dp_host *dp_host_get(void)
 {
-	return dp_only_entry(&dp_host);
+	return dp_array_at(&dp_host, 0);
 }
 
 static __always_inline struct dp_self *dp_self_get(void)
 {
-	return dp_only_entry(&dp_self);
+	return dp_array_at(&dp_self, 0);
 }
 
 static __always_inline struct dp_ctl *dp_ctl_get(void)
 {
-	return dp_only_entry(&dp_ctl);
+	return dp_array_at(&dp_ctl, 0);
 }
 
 static __always_inline struct dp_svc *dp_svc_get(__u32 svc_idx)
@@ -328,6 +327,11 @@ static __always_inline int dp_skb_is_ip(const struct __sk_buff *skb)
 {
 	return (!skb->vlan_present || !(skb->vlan_tci & DP_VLAN_ID)) &&
 	       (skb->protocol == bpf_htons(ETH_P_IP) || skb->protocol == bpf_htons(ETH_P_IPV6));
+}
+
+static __always_inline __u32 dp_skb_family(const struct __sk_buff *skb)
+{
+	return skb->protocol == bpf_htons(ETH_P_IP) ? 4 : 6;
 }
 
 /* For programs of TC: parses into dp_work.pkt. Headers of ours may lie in the non-linear part; pull them in only then

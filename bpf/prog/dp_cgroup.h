@@ -152,7 +152,7 @@ int dp_cgroup_made(struct bpf_raw_tracepoint_args *ctx)
 
 static __always_inline int pass_only_lan(struct __sk_buff *skb)
 {
-	struct dp_ctl *ctl = bpf_map_lookup_elem(&dp_ctl, &(__u32){0});
+	struct dp_ctl *ctl = dp_array_at(&dp_ctl, 0);
 	__be32 dst[4] __attribute__((aligned(8))) = {0, 0, bpf_htonl(0xffff)};
 
 	if (skb->protocol == bpf_htons(ETH_P_IP))
@@ -186,7 +186,7 @@ static __always_inline struct net_device *veth_peer(const struct net_device *dev
 /* Work: none. */
 __noinline int dp_reaches_guest_port(struct __sk_buff *skb)
 {
-	struct dp_exits *exits = bpf_map_lookup_elem(&dp_exits, &(__u32){0});
+	struct dp_exits *exits = dp_array_at(&dp_exits, 0);
 	struct net_device *dev = BPF_CORE_READ((struct sk_buff *)skb, dev);
 	struct net_device *peer = veth_peer(dev);
 
@@ -198,7 +198,7 @@ __noinline int dp_reaches_guest_port(struct __sk_buff *skb)
 SEC("cgroup_skb/egress")
 int dp_guard_exits(struct __sk_buff *skb)
 {
-	struct dp_exits *exits = bpf_map_lookup_elem(&dp_exits, &(__u32){0});
+	struct dp_exits *exits = dp_array_at(&dp_exits, 0);
 	__u32 ifindex = skb->ifindex;
 	struct dp_sender_key key;
 
@@ -212,7 +212,7 @@ int dp_guard_exits(struct __sk_buff *skb)
 SEC("cgroup_skb/egress")
 int dp_guard_slice(struct __sk_buff *skb)
 {
-	struct dp_ctl *ctl = bpf_map_lookup_elem(&dp_ctl, &(__u32){0});
+	struct dp_ctl *ctl = dp_array_at(&dp_ctl, 0);
 	struct dp_sender *s;
 	struct dp_sender_key key;
 
@@ -228,7 +228,7 @@ int dp_guard_slice(struct __sk_buff *skb)
 /* The mark selects a default route into the mesh, which other programs do not get. */
 static __always_inline int needs_mark(const struct bpf_sock *sk, struct dp_sender_key *key)
 {
-	struct dp_exits *exits = bpf_map_lookup_elem(&dp_exits, &(__u32){0});
+	struct dp_exits *exits = dp_array_at(&dp_exits, 0);
 	struct dp_sender *s;
 
 	if (!exits || !exits->lacks_default6 || key->is_guest || sk->mark)

@@ -30,10 +30,8 @@ static __always_inline int dp_detour_takes(struct __sk_buff *skb, struct dp_work
 	struct dp_frag *f;
 
 	if (w->pkt.frag == DP_FRAG_LATER) {
-		dp_frag_key_set(w, DP_FRAG_WORKER_OUT);
-		f = bpf_map_lookup_elem(&dp_frag_out, &w->frag_key);
-		return f && dp_ago_s(f->seen_s) <= DP_FRAG_IDLE_S &&
-		       !dp_detour_is_needless(skb, host, f->node_idx, f->slot);
+		f = dp_frag_find(w, DP_FRAG_WORKER_OUT);
+		return f && !dp_detour_is_needless(skb, host, f->node_idx, f->slot);
 	}
 	if (!dp_is_tcp_udp(&w->pkt) || (w->pkt.tcp_flags & (DP_TCP_SYN | DP_TCP_ACK)) == DP_TCP_SYN)
 		return 0;

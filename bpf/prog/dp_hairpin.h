@@ -59,7 +59,7 @@ __noinline int dp_hairpin_take(struct __sk_buff *skb, __u32 l2)
 		return TC_ACT_UNSPEC;
 	vip = dp_vip_find(w->pkt.dst);
 	if (!vip || !dp_is_own_share(vip) || dp_is_from_vip(&w->pkt) ||
-	    !dp_share_has_service(skb, &w->pkt, vip, 0))
+	    !dp_share_has_service(skb, w, vip, 0))
 		return TC_ACT_UNSPEC;
 	if (skb->ingress_ifindex ? l2 && dp_share_is_delivered(skb, 0)
 				 : dp_hairpin_stays(skb, &w->pkt))

@@ -9,7 +9,6 @@
 
 #include "bpf/abi/dp_invite_abi.h"
 #include "bpf/lib/dp_lookup.h"
-#include "bpf/lib/dp_work.h"
 
 /* The gossip port in host order, set before loading. 0: this node cannot create tokens. */
 const volatile __u32 dp_invite_port = 0;

@@ -186,7 +186,7 @@ static __always_inline enum dp_end dp_hairpin_out(struct __sk_buff *skb, struct 
 	if (is_reply) {
 		if (dp_alias_back(skb, 1) != DP_GO ||
 		    bpf_skb_store_bytes(skb, 0, w->alias.macs, sizeof(w->alias.macs), 0) ||
-		    dp_eth_turn(skb, DP_BY_TC))
+		    dp_swap_bytes(skb, DP_BY_TC, 0, ETH_ALEN))
 			return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
 		return DP_OUT(DP_R_PASS_NOT_OURS, dp_hairpin_leave(w->alias.ifindex));
 	}

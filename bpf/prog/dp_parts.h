@@ -30,19 +30,9 @@ struct {
 	__uint(value_size, __builtin_offsetof(struct dp_part, data) + DP_PART_BYTES);
 } dp_parts SEC(".maps");
 
-static __always_inline struct dp_part *dp_part_work_get(void)
-{
-	struct dp_work *w = dp_work_get();
-
-	if (!w)
-		return 0;
-	barrier_var(w); /* the verifier wants the check before the addition */
-	return &w->part;
-}
-
 static __always_inline __u32 dp_outer_bytes(const struct __sk_buff *skb)
 {
-	return skb->protocol == bpf_htons(ETH_P_IP) ? sizeof(struct iphdr) : sizeof(struct ipv6hdr);
+	return dp_ip_bytes(dp_skb_family(skb));
 }
 
 /* Makes the IP header at `off` state that its packet ends where the frame does. 0, or it has failed. */
@@ -88,20 +78,20 @@ __noinline int dp_resize(struct __sk_buff *skb, __u32 bytes)
 __noinline int dp_parts_send(struct __sk_buff *skb)
 {
 	__u32 off = dp_outer_bytes(skb), bytes = skb->len - off;
-	struct dp_part *all = dp_part_work_get();
+	struct dp_work *w = dp_work_get();
 	struct dp_part_head h = {.gre_be = bpf_htonl(DP_PART_GRE),
 				 .id = bpf_get_prandom_u32(),
 				 .id2 = (__u16)bpf_get_prandom_u32(),
 				 .count = (bytes + DP_PART_BYTES - 1) / DP_PART_BYTES};
 
-	if (!all || bpf_skb_load_bytes(skb, off, all->data, dp_within(bytes, DP_PARTS_BYTES)))
+	if (!w || bpf_skb_load_bytes(skb, off, w->part.data, dp_within(bytes, DP_PARTS_BYTES)))
 		return -1;
 	for (__u32 at = 0; at < DP_PARTS_BYTES && at < bytes; at += DP_PART_BYTES, h.idx++) {
 		__u64 share = dp_within(bytes - at, DP_PART_BYTES);
 
 		if ((at && bpf_clone_redirect(skb, skb->ifindex, 0) < 0) ||
 		    dp_resize(skb, off + sizeof(h) + share) || dp_store(skb, off, &h, sizeof(h)) ||
-		    bpf_skb_store_bytes(skb, off + sizeof(h), all->data + at, share, 0))
+		    bpf_skb_store_bytes(skb, off + sizeof(h), w->part.data + at, share, 0))
 			return -1;
 	}
 	return 0;
@@ -111,14 +101,15 @@ __noinline int dp_parts_send(struct __sk_buff *skb)
 /* Work: reads pkt; changes part. */
 __noinline enum dp_step dp_parts_join(struct __sk_buff *skb)
 {
-	struct dp_part *part = dp_part_work_get();
 	struct dp_work *w = dp_work_get();
 	__u32 off = dp_outer_bytes(skb);
 	struct dp_part_head h;
+	struct dp_part *part;
 
-	if (!part || !w || bpf_skb_load_bytes(skb, off, &h, sizeof(h)) ||
+	if (!w || bpf_skb_load_bytes(skb, off, &h, sizeof(h)) ||
 	    h.gre_be != bpf_htonl(DP_PART_GRE) || !dp_known_get(w->pkt.src))
 		return DP_GO;
+	part = &w->part;
 	part->bytes = skb->len - off - sizeof(h);
 	if (h.count > DP_PARTS_MAX || h.idx >= h.count || part->bytes > DP_PART_BYTES ||
 	    bpf_skb_load_bytes(skb, off + sizeof(h), part->data,
@@ -160,12 +151,11 @@ static __always_inline int dp_segments_shrink(struct __sk_buff *skb, __u32 exces
 /* Work: reads pkt; changes part. */
 __noinline int dp_datagrams_separate(struct __sk_buff *skb, __u32 is_clone)
 {
-	struct dp_part *part = dp_part_work_get();
 	struct dp_work *w = dp_work_get();
 	__be16 old_be, new_be;
 	__u32 l4_off, bytes;
 
-	if (!part || !w)
+	if (!w)
 		return -1;
 	l4_off = w->pkt.l4_off;
 	if (!is_clone) {
@@ -181,8 +171,9 @@ __noinline int dp_datagrams_separate(struct __sk_buff *skb, __u32 is_clone)
 	bytes = skb->len - skb->cb[0] < skb->gso_size ? skb->len - skb->cb[0] : skb->gso_size;
 	old_be = bpf_htons(skb->len - l4_off);
 	new_be = bpf_htons(bytes + sizeof(struct udphdr));
-	return bpf_skb_load_bytes(skb, skb->cb[0], part->data, dp_within(bytes, DP_PARTS_BYTES)) ||
-	       dp_put_tail(skb, l4_off + sizeof(struct udphdr), part->data, bytes,
+	return bpf_skb_load_bytes(skb, skb->cb[0], w->part.data,
+				  dp_within(bytes, DP_PARTS_BYTES)) ||
+	       dp_put_tail(skb, l4_off + sizeof(struct udphdr), w->part.data, bytes,
 			   DP_PARTS_BYTES) ||
 	       dp_put_length(skb, w->pkt.l3_off) ||
 	       dp_store(skb, l4_off + offsetof(struct udphdr, len), &new_be, sizeof(new_be)) ||

@@ -8,6 +8,7 @@
 
 #include "bpf/lib/dp_count.h"
 #include "bpf/lib/dp_encap.h"
+#include "bpf/lib/dp_error.h"
 #include "bpf/lib/dp_lookup.h"
 #include "bpf/lib/dp_site.h"
 #include "bpf/lib/dp_work.h"
@@ -46,25 +47,6 @@ static __always_inline __u32 dp_ping_form(struct __sk_buff *skb, const struct dp
 	return dp_ping_form_at(skb, p->l4_off + sizeof(struct udphdr), dp_ping_bytes(skb, p));
 }
 
-static __always_inline int dp_swap_bytes(struct __sk_buff *skb, __u32 off, __u32 half)
-{
-	__u8 a[16], b[16];
-
-	if (half > sizeof(a) || bpf_skb_load_bytes(skb, off, a, half) ||
-	    bpf_skb_load_bytes(skb, off + half, b, half))
-		return -1;
-	return bpf_skb_store_bytes(skb, off, b, half, 0) ||
-	       bpf_skb_store_bytes(skb, off + half, a, half, 0);
-}
-
-/* Swapping addresses or ports changes no checksum. */
-static __always_inline int dp_swap_addrs(struct __sk_buff *skb, __u32 l3_off)
-{
-	if (skb->protocol == bpf_htons(ETH_P_IP))
-		return dp_swap_bytes(skb, l3_off + offsetof(struct iphdr, saddr), 4);
-	return dp_swap_bytes(skb, l3_off + offsetof(struct ipv6hdr, saddr), 16);
-}
-
 /* Replaces a word of the payload. The kernel computes the checksums of a merged packet when it splits the packet. */
 /* Work: none. */
 __noinline int dp_ping_put(struct __sk_buff *skb, __u32 l4_off, __u32 off, __u32 from, __u32 to)
@@ -83,7 +65,8 @@ __noinline int dp_ping_turn(struct __sk_buff *skb)
 	struct dp_work *w = dp_work_get();
 	__u32 off, bytes;
 
-	if (!w || dp_swap_addrs(skb, w->pkt.l3_off) || dp_swap_bytes(skb, w->pkt.l4_off, 2))
+	if (!w || dp_swap_addrs(skb, DP_BY_TC, w->pkt.l3_off, w->pkt.family) ||
+	    dp_swap_bytes(skb, DP_BY_TC, w->pkt.l4_off, 2))
 		return -1;
 	off = w->pkt.l4_off + sizeof(struct udphdr);
 	bytes = dp_ping_bytes(skb, &w->pkt);
@@ -134,7 +117,7 @@ static __always_inline enum dp_reason dp_ping_reflect(struct __sk_buff *skb, __u
 	__be32 words_be[] = {bpf_htonl(key), bpf_htonl(seq)};
 	enum dp_reason rc = dp_ping_admit();
 
-	if (!rc && (dp_swap_addrs(skb, l3_off) ||
+	if (!rc && (dp_swap_addrs(skb, DP_BY_TC, l3_off, dp_skb_family(skb)) ||
 		    dp_store(skb, inner_off - sizeof(words_be), words_be, sizeof(words_be))))
 		return DP_R_REDIRECT_FAILED;
 	return rc;
@@ -189,7 +172,7 @@ __noinline enum dp_end dp_ping_in(struct __sk_buff *skb)
 /* Sends the ping that dp_work.wrap describes on the site interface, whatever the lease says. */
 static __always_inline enum dp_step dp_ping_out_site(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_l2 *l2 = bpf_map_lookup_elem(&dp_l2, &w->wrap.node_idx);
+	struct dp_l2 *l2 = dp_array_at(&dp_l2, w->wrap.node_idx);
 	struct dp_node *peer = dp_node_get(w->wrap.node_idx);
 	struct dp_site *site = dp_site_get();
 	struct dp_self *self = dp_self_get();

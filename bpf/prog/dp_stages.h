@@ -111,20 +111,21 @@ static __always_inline int dp_direct_stage(struct __sk_buff *skb)
 {
 	struct dp_self *self = dp_self_get();
 	struct dp_work *w = dp_work_get();
-	__u32 *mark, at, is_guest;
+	__u32 *mark, is_guest;
 	struct dp_local *l;
 
 	if (!w || !self || dp_parse_skb(skb, w->path.l2, skb->protocol) ||
 	    !dp_is_tcp_udp(&w->pkt) || w->pkt.frag == DP_FRAG_LATER)
 		return TC_ACT_UNSPEC;
-	at = dp_bport_at(w->pkt.l4_proto, w->pkt.dport_be);
-	mark = bpf_map_lookup_elem(&dp_bport, &at);
+	mark = dp_array_at(&dp_bport, dp_bport_at(w->pkt.l4_proto, w->pkt.dport_be));
 	is_guest = w->path.hook == DP_REPLY_BRIDGE;
 	if (!mark || !(is_guest ? dp_guest_is_asked(skb, *mark) : dp_host_is_asked(*mark)))
 		return TC_ACT_UNSPEC;
 	l = dp_local_get(w->hop.slot);
-	if (l)
-		dp_direct_note(skb, w, self, l, mark);
+	if (l && dp_direct_note(w, self, l, mark)) {
+		dp_nat_set(w, DP_DESTINATION, w->pkt.dst, w->hop.cport_be, w->pkt.dport_be);
+		(void)dp_nat(skb); /* fails for want of memory: the sender tries again */
+	}
 	if (is_guest)
 		skb->tc_index = DP_NOTE_SEEN;
 	return TC_ACT_UNSPEC;

@@ -122,9 +122,7 @@ static __always_inline enum dp_end dp_mesh_inner(struct __sk_buff *skb, struct d
 		return DP_OUT(DP_R_PROTO_UNSUPPORTED, TC_ACT_SHOT);
 	if (dp_is_tunnel_ping(skb, w))
 		return dp_ping_in(skb);
-	dp_mark_heard(w->tunnel.from_idx);
-	dp_transit_heard(dp_transit_get(), w->tunnel.from_idx, w->tunnel.key,
-			 dp_segment_bytes(skb, &w->pkt));
+	dp_transit_heard(w->tunnel.from_idx, w->tunnel.key, dp_segment_bytes(skb, &w->pkt));
 	if (dp_is_probe(w))
 		return dp_probe_in(skb, w);
 	if (DP_GRE_KEY_FLAGS(w->tunnel.key) & DP_GRE_F_REPLY)
@@ -283,7 +281,6 @@ static __always_inline enum dp_end dp_mesh_out_run(struct __sk_buff *skb)
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
 	enum dp_step ping;
-	enum dp_reason rc;
 	int is_mesh;
 
 	if (host && host->gre_mark && skb->mark == host->gre_mark)
@@ -291,10 +288,7 @@ static __always_inline enum dp_end dp_mesh_out_run(struct __sk_buff *skb)
 				  : dp_tunnel_leave(skb);
 	if (dp_xlat_token(skb) >= 0)
 		return DP_OUT(DP_R_GRE_UNMARKED, TC_ACT_SHOT);
-	if (!w || !dp_skb_is_ip(skb))
-		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
-	rc = dp_parse_skb(skb, dp_mesh_l2, skb->protocol);
-	if (rc)
+	if (!w || !dp_skb_is_ip(skb) || dp_parse_skb(skb, dp_mesh_l2, skb->protocol))
 		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
 	/* This program also runs on the machine's other tunnels. A test run has the index of lo. */
 	is_mesh =

@@ -30,7 +30,7 @@ static __always_inline enum dp_step dp_verdict_take(const struct dp_verdict *v, 
 	/* The owner may have died, or the table been rebuilt, since XDP looked: then ask again. */
 	switch (v->verdict) {
 	case DP_VERDICT_FORWARD:
-		if (!dp_row_usable(v->row, c) && !dp_owner_is_suspect(c))
+		if (!dp_row_node(v->row, c) && !dp_owner_is_suspect(c))
 			return DP_GO;
 		c->prev_idx = v->seq;
 		return DP_IS_ROW;

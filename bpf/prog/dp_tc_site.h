@@ -17,7 +17,7 @@
  * A broadcast proves nothing, so a ping that left as one travels again, to the MAC address that returned it. */
 static __always_inline enum dp_step dp_site_ping_in(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_l2 *l2 = bpf_map_lookup_elem(&dp_l2, &w->tunnel.from_idx);
+	struct dp_l2 *l2 = dp_array_at(&dp_l2, w->tunnel.from_idx);
 	struct dp_node *peer = dp_node_get(w->tunnel.from_idx);
 	struct dp_site *site = dp_site_get();
 	struct dp_self *self = dp_self_get();

@@ -23,7 +23,7 @@ DP_ARRAY(dp_trace_out, struct dp_trace, 1);
 
 static __always_inline struct dp_trace *dp_trace_get(void)
 {
-	return dp_only_entry(&dp_trace_out);
+	return dp_array_at(&dp_trace_out, 0);
 }
 
 /* Who gets it, now that this is known. */
@@ -56,7 +56,7 @@ __noinline int dp_trace_row(__u32 i, __u32 row)
 		return 0;
 	if (i >= DP_TRACE_TRIES)
 		i = DP_TRACE_TRIES - 1;
-	is_usable = dp_row_usable(row, &c);
+	is_usable = !!dp_row_node(row, &c);
 	at = &t->try[i];
 	at->row = row;
 	at->owner = c.backend_idx;
@@ -75,7 +75,7 @@ static __always_inline __u32 dp_trace_way(struct dp_trace *t)
 
 	if (t->node_flags & DP_NODE_SELF)
 		return DP_R_LOCAL_DELIVERED;
-	if (!host || dp_addr_is_zero(t->node_addr) || !dp_overhead(host, t->node_addr, 0))
+	if (!host || !dp_overhead(host, t->node_addr, 0))
 		return DP_R_NODE_NO_ADDR;
 	t->mesh_mtu = host->mesh_mtu;
 	if ((host->flags & DP_HOST_FABRIC_OUT) && dp_l2_to(t->node_idx))

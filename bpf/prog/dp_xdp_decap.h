@@ -150,9 +150,7 @@ static __always_inline enum dp_end dp_xdp_mesh_run(struct xdp_md *ctx)
 	if (!DP_HAS_ETHERNET || !w || !host || !(host->flags & DP_HOST_FABRIC))
 		return DP_OUT(DP_R_XDP_PASS, XDP_PASS);
 	if (dp_fabric_read(ctx, w, host)) {
-		dp_mark_heard(w->tunnel.from_idx);
-		dp_transit_heard(dp_transit_get(), w->tunnel.from_idx, w->tunnel.key,
-				 w->pkt.l3_bytes);
+		dp_transit_heard(w->tunnel.from_idx, w->tunnel.key, w->pkt.l3_bytes);
 		if (dp_mesh_l2 && !DP_GRE_KEY_FLAGS(w->tunnel.key))
 			out = dp_fabric_in(ctx);
 		else if (DP_GRE_KEY_FLAGS(w->tunnel.key) == DP_GRE_F_REPLY)
@@ -171,13 +169,8 @@ static __always_inline int dp_fabric_took(struct __sk_buff *skb, struct dp_work 
 	    (void *)(v + 1) > (void *)(long)skb->data || v->magic != DP_VERDICT_MAGIC ||
 	    v->version != DP_VERDICT_VERSION || v->verdict != DP_VERDICT_TUNNEL)
 		return 0;
-	w->tunnel.key = v->key;
-	w->tunnel.from_idx = v->from_idx;
-	w->tunnel.edge_idx = v->from_idx;
-	w->tunnel.seq = v->seq;
-	w->tunnel.inner_off = DP_ETH_BYTES;
-	w->tunnel.outer_family = 0;
-	w->tunnel.inner_proto_be = skb->protocol;
+	w->tunnel =
+		(struct dp_tunnel){.from_idx = v->from_idx, .edge_idx = v->from_idx, .key = v->key};
 	return 1;
 }
 

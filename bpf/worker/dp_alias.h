@@ -122,67 +122,33 @@ __noinline enum dp_reason dp_alias_put(struct __sk_buff *skb, __u32 is_hairpin)
 	if (!w || dp_alias_choose(skb, is_hairpin))
 		return DP_R_FLOW_PORT_CLASH;
 	if (dp_request_of(w) == &w->pkt) {
-		dp_nat_set(w, DP_SOURCE, w->nat.addr, w->hop.cport_be, w->pkt.dport_be);
-		rc = dp_nat(skb);
-		w->pkt.sport_be = w->hop.cport_be;
+		rc = dp_nat_and_update(skb, w, DP_SOURCE, w->nat.addr, w->hop.cport_be,
+				       w->pkt.dport_be);
 	} else {
 		dp_embed_turn(&w->embed);
 		dp_nat_set(w, DP_SOURCE, w->nat.addr, w->embed.sport_be, w->hop.cport_be);
 		rc = dp_icmp_nat(skb) || dp_embed_tc(skb, 1);
+		dp_addr_copy(w->pkt.src, w->nat.addr);
 	}
-	dp_addr_copy(w->pkt.src, w->nat.addr);
 	return rc ? DP_R_ENCAP_FAILED : 0;
 }
 
-/* The alias to which dp_work.pkt goes, or 0. */
-static __always_inline struct dp_alias *dp_alias_of(const struct dp_work *w, __u32 is_hairpin)
+/* The key of the alias to which a packet goes. What follows a first fragment has no ports, so with is_later the key has the datagram's id. */
+static __always_inline void dp_alias_key_of(const struct dp_pkt *p, __u32 is_later,
+					    __u32 is_hairpin, struct dp_alias_key *key)
 {
-	struct dp_alias_key key = {.l4_proto = w->pkt.l4_proto, .is_hairpin = is_hairpin};
-
-	dp_addr_copy(key.vip, w->pkt.dst);
-	if (w->pkt.frag == DP_FRAG_LATER) {
-		key.cport_be = (__be16)w->pkt.frag_id;
-		key.bport_be = (__be16)(w->pkt.frag_id >> 16);
-		key.l4_proto = 0;
-		key.is_later = 1;
-	} else {
-		key.cport_be = w->pkt.dport_be;
-		key.bport_be = w->pkt.sport_be;
-	}
-	return dp_alias_find(&key);
+	*key = (struct dp_alias_key){.cport_be = is_later ? p->frag_id : p->dport_be,
+				     .bport_be = is_later ? p->frag_id >> 16 : p->sport_be,
+				     .l4_proto = is_later ? 0 : p->l4_proto,
+				     .is_later = is_later,
+				     .is_hairpin = is_hairpin};
+	dp_addr_copy(key->vip, p->dst);
 }
 
-/* What follows a first fragment has no ports: it goes by the datagram's id. */
-static __always_inline int dp_alias_note(const struct dp_work *w, __u32 is_hairpin)
+/* An ICMP error about what an alias sent: a closed port, or a router behind a container. DP_GO or the end. */
+static __always_inline enum dp_step dp_alias_error(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_alias_key key = {.cport_be = (__be16)w->pkt.frag_id,
-				   .bport_be = (__be16)(w->pkt.frag_id >> 16),
-				   .is_later = 1,
-				   .is_hairpin = is_hairpin};
-
-	dp_addr_copy(key.vip, w->pkt.dst);
-	return bpf_map_update_elem(&dp_alias, &key, &w->alias, BPF_ANY) ? -1 : 0;
-}
-
-/* An ICMP error about what an alias sent: a closed port, or a router behind a container. DP_GO, DP_IS_PASS or the end. */
-static __always_inline enum dp_step dp_alias_error(struct __sk_buff *skb, struct dp_work *w,
-						   __u32 is_hairpin)
-{
-	struct dp_alias_key key = {.is_hairpin = is_hairpin};
-	struct dp_alias *to;
-
-	if (dp_embed_tc(skb, 0) || !dp_addr_same(w->embed.src, w->pkt.dst))
-		return DP_IS_PASS;
-	dp_addr_copy(key.vip, w->embed.src);
-	key.cport_be = w->embed.sport_be;
-	key.bport_be = w->embed.dport_be;
-	key.l4_proto = w->embed.l4_proto;
-	to = dp_alias_find(&key);
-	if (!to)
-		return DP_IS_PASS;
-	w->alias = *to;
-	dp_embed_turn(&w->embed);
-	dp_nat_set(w, DP_DESTINATION, to->addr, to->port_be, w->embed.sport_be);
+	dp_nat_set(w, DP_DESTINATION, w->alias.addr, w->alias.port_be, w->embed.sport_be);
 	if (dp_icmp_nat(skb))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_addr_copy(w->pkt.dst, w->nat.addr);
@@ -195,25 +161,29 @@ static __always_inline enum dp_step dp_alias_error(struct __sk_buff *skb, struct
 __noinline enum dp_step dp_alias_back(struct __sk_buff *skb, __u32 is_hairpin)
 {
 	struct dp_work *w = dp_work_get();
+	struct dp_alias_key key __attribute__((aligned(8)));
+	__u32 is_error = w && dp_is_icmp(&w->pkt) && !w->pkt.frag;
 	struct dp_alias *to;
 
 	if (!w || !dp_vip_find(w->pkt.dst))
 		return DP_IS_PASS;
-	if (dp_is_icmp(&w->pkt) && !w->pkt.frag)
-		return dp_alias_error(skb, w, is_hairpin);
-	if (!dp_is_tcp_udp(&w->pkt) && w->pkt.frag != DP_FRAG_LATER)
+	if (is_error ? dp_embed_tc(skb, 1) || !dp_addr_same(w->embed.dst, w->pkt.dst)
+		     : !dp_is_tcp_udp(&w->pkt) && w->pkt.frag != DP_FRAG_LATER)
 		return DP_IS_PASS;
-	to = dp_alias_of(w, is_hairpin);
+	dp_alias_key_of(is_error ? &w->embed : &w->pkt, w->pkt.frag == DP_FRAG_LATER, is_hairpin,
+			&key);
+	to = dp_alias_find(&key);
 	if (!to)
 		return DP_IS_PASS;
 	w->alias = *to;
-	if (w->pkt.frag == DP_FRAG_FIRST && dp_alias_note(w, is_hairpin))
+	if (is_error)
+		return dp_alias_error(skb, w);
+	dp_alias_key_of(&w->pkt, 1, is_hairpin, &key);
+	if (w->pkt.frag == DP_FRAG_FIRST &&
+	    bpf_map_update_elem(&dp_alias, &key, &w->alias, BPF_ANY))
 		return DP_STOP(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
-	dp_nat_set(w, DP_DESTINATION, to->addr, w->pkt.sport_be, to->port_be);
-	if (dp_nat(skb))
+	if (dp_nat_and_update(skb, w, DP_DESTINATION, to->addr, w->pkt.sport_be, to->port_be))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	dp_addr_copy(w->pkt.dst, w->nat.addr);
-	w->pkt.dport_be = w->nat.dport_be;
 	return DP_GO;
 }
 

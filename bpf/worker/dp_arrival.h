@@ -23,8 +23,7 @@ static __always_inline void dp_arrival_mark(struct __sk_buff *skb, const struct 
 /* Work: none. */
 __noinline int dp_arrival_in(struct __sk_buff *skb, __u32 l2)
 {
-	__u32 udp = l2 + (skb->protocol == bpf_htons(ETH_P_IP) ? sizeof(struct iphdr)
-							       : sizeof(struct ipv6hdr));
+	__u32 udp = l2 + dp_ip_bytes(dp_skb_family(skb));
 	__u32 port_at = udp + sizeof(struct udphdr) + offsetof(struct dp_arrival, socket_port_be);
 	struct bpf_sock_tuple to = {.ipv4 = {.saddr = bpf_htonl(DP_LOOPBACK4),
 					     .daddr = bpf_htonl(DP_LOOPBACK4),

@@ -14,6 +14,8 @@
 #include "bpf/lib/dp_work.h"
 #include "bpf/worker/dp_life.h"
 
+#define DP_PORT_LO 1024u
+
 /* The VIP that each client asked last. An LRU hash would make all CPUs share one list. Writer and reader TC. Full: like dp_young. */
 DP_ARRAY(dp_client, struct dp_client_set, DP_CLIENT_SETS(65536));
 const volatile __u32 dp_client_sets = DP_CLIENT_SETS(65536); /* set before loading */
@@ -44,7 +46,7 @@ __noinline __u32 dp_client_tag(const struct dp_young_words *key)
 
 static __always_inline struct dp_client_set *dp_client_set_of(__u32 tag)
 {
-	return bpf_map_lookup_elem(&dp_client, &(__u32){dp_row_pick(tag, dp_client_sets)});
+	return dp_array_at(&dp_client, dp_row_pick(tag, dp_client_sets));
 }
 
 /* Returns the key's way, or -1. */
@@ -88,22 +90,14 @@ __noinline int dp_client_add(const struct dp_young_words *key, __u32 tag)
 	return (int)at;
 }
 
-static __always_inline __u32 dp_client_word(__be16 port_be, __u64 *ret_bit)
+/* Returns the word that has this port's bit. */
+static __always_inline __u64 *dp_client_word(struct dp_client *c, __be16 port_be, __u64 *ret_bit)
 {
 	__u32 port = bpf_ntohs(port_be), mixed = port * 0x9e3779b1u;
+	__u32 word = port < DP_PORT_LO ? 0 : 1 + (mixed >> 8 & 0xffff) % (DP_CLIENT_WORDS - 1);
 
-	if (port < 1024) {
-		*ret_bit = 1ull << (port & 63);
-		return 0;
-	}
-	*ret_bit = 1ull << (mixed >> 26);
-	return 1 + (mixed >> 8 & 0xffff) % (DP_CLIENT_WORDS - 1);
-}
-
-/* For the verifier, which doesn't follow the figure that far. */
-static __always_inline __u64 *dp_client_at(struct dp_client *c, __u32 word)
-{
-	asm volatile("" : "+r"(word));
+	*ret_bit = 1ull << (word ? mixed >> 26 : port & 63);
+	barrier_var(word); /* the compiler knows its range, but the verifier does not */
 	return &c->ports[word & (DP_CLIENT_WORDS - 1)];
 }
 
@@ -152,7 +146,7 @@ __noinline int dp_client_note(__u32 is_answered)
 		c->seen_s = now_s;
 		dp_young_barrier(); /* a new entry counts once it has a port */
 	}
-	ports = dp_client_at(c, dp_client_word(w->rev_key.cport_be, &bit));
+	ports = dp_client_word(c, w->rev_key.cport_be, &bit);
 	if (!(*ports & bit))
 		*ports |= bit;
 	return 0;
@@ -163,20 +157,19 @@ static __always_inline void dp_client_unnote(struct dp_work *w)
 {
 	struct dp_client *c = dp_client_find(&w->rev_key, 0);
 	__u64 bit;
-	__u32 word = dp_client_word(w->rev_key.cport_be, &bit);
 
-	if (c && !word) /* the others are shared with more ports */
-		*dp_client_at(c, word) &= ~bit;
+	if (c && dp_client_word(c, w->rev_key.cport_be, &bit) ==
+			 c->ports) /* more ports share the others */
+		c->ports[0] &= ~bit;
 }
 
 /* An outgoing datagram without a flow: is it an answer to a client of a VIP? Then dp_work.back is filled in. */
 static __noinline int dp_client_back(struct dp_work *w)
 {
 	struct dp_client *c = dp_client_find(&w->rev_key, 0);
-	__u64 bit;
-	__u32 word = dp_client_word(w->rev_key.cport_be, &bit);
+	__u64 bit, *ports = c ? dp_client_word(c, w->rev_key.cport_be, &bit) : 0;
 
-	if (!c || !(*dp_client_at(c, word) & bit) || dp_ago_s(c->seen_s) > DP_BACK_UDP_S ||
+	if (!c || !(*ports & bit) || dp_ago_s(c->seen_s) > DP_BACK_UDP_S ||
 	    !dp_slot_is(dp_local_get(c->slot), c->use_count))
 		return 0;
 	dp_addr_copy(w->back.vip, c->vip);

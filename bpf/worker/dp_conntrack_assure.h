@@ -141,13 +141,10 @@ __noinline enum dp_step dp_flow_prove(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_flow_rev *r;
-	struct dp_local *l;
+	struct dp_local *l = w ? dp_local_get(w->hop.slot) : 0;
 	enum dp_step out;
 	__be32 ack_be;
 
-	if (!w)
-		return DP_GO;
-	l = dp_local_get(w->hop.slot);
 	if (!l)
 		return DP_GO;
 	dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);

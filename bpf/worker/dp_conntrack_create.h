@@ -12,7 +12,6 @@
 #include "bpf/worker/dp_young.h"
 
 #define DP_PORT_TRIES 5u /* the client's own port, and four others */
-#define DP_PORT_LO 1024u
 
 static __always_inline int dp_is_syn(const struct dp_pkt *p)
 {
@@ -161,16 +160,15 @@ static __always_inline __be16 dp_shift_port(__be16 cport_be, __u32 try)
 }
 
 /* Another flow's reverse key (r) is taken: its packets must not go on as if it had one. */
-static __noinline int dp_rev_lose(struct dp_work *w, const struct dp_flow_rev *r)
+static __noinline void dp_rev_lose(struct dp_work *w, const struct dp_flow_rev *r)
 {
-	if (!w || !r || (r->state & DP_FLOW_ORPHAN))
-		return 0;
+	if (r->state & DP_FLOW_ORPHAN)
+		return;
 	dp_addr_copy(w->fwd_key.vip, r->vip);
 	w->fwd_key.cport_be = r->cport_be;
 	w->fwd_key.vport_be = r->vport_be;
 	dp_fwd_drop(&w->fwd_key);
 	dp_fwd_key(&w->pkt, &w->fwd_key);
-	return 0;
 }
 
 /* Does each packet stand alone (hash=packet)? */
@@ -214,7 +212,7 @@ static __noinline enum dp_reason dp_rev_claim(struct dp_work *w)
 			if (!dp_rev_is_of(r, &w->pkt)) {
 				if (dp_rev_stand(r, proto, 1) > over)
 					continue;
-				(void)dp_rev_lose(w, r);
+				dp_rev_lose(w, r);
 			}
 			dp_rev_remove(&w->rev_key);
 		}
@@ -226,7 +224,7 @@ static __noinline enum dp_reason dp_rev_claim(struct dp_work *w)
 		if (!dp_rev_is_of(r, &w->pkt)) {
 			if (dp_rev_stand(r, proto, 0) > over)
 				continue;
-			(void)dp_rev_lose(w, r);
+			dp_rev_lose(w, r);
 		} else if (dp_rev_continues(&w->rev, r)) {
 			w->rev.state = DP_FLOW_ANSWERED;
 		}

@@ -91,25 +91,24 @@ static __always_inline enum dp_end dp_deliver_host(struct __sk_buff *skb, const 
 	return DP_OUT(reason, bpf_redirect(ifindex, BPF_F_INGRESS));
 }
 
-static __always_inline enum dp_step dp_deliver_rewrite(struct __sk_buff *skb, struct dp_work *w,
-						       const struct dp_host *host)
+/* Returns 0 on success. */
+static __always_inline int dp_deliver_rewrite(struct __sk_buff *skb, struct dp_work *w,
+					      const struct dp_host *host)
 {
 	__u32 overhead = w->path.mss_overhead;
 
 	if (dp_is_icmp(&w->pkt) && !w->pkt.frag) { /* it quotes a reply */
 		dp_nat_set(w, DP_DESTINATION, w->nat.addr, w->hop.bport_be, w->hop.cport_be);
-		return dp_icmp_nat(skb) ? DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT) : DP_GO;
+		return dp_icmp_nat(skb);
 	}
 	dp_nat_set(w, DP_DESTINATION, w->nat.addr, w->hop.cport_be, w->hop.bport_be);
 	if (dp_nat(skb))
-		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+		return -1;
 	/* Without a tunnel they leave by the uplink, which may take less than a container's own interface. */
-	if (dp_clamp_syn(skb, &w->pkt,
-			 overhead ? dp_padded_mtu(host, dp_node_get(w->tunnel.edge_idx))
-				  : host->uplink_mtu,
-			 overhead))
-		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	return DP_GO;
+	return dp_clamp_syn(skb, &w->pkt,
+			    overhead ? dp_padded_mtu(host, dp_node_get(w->tunnel.edge_idx))
+				     : host->uplink_mtu,
+			    overhead);
 }
 
 /* Delivers a reply to an outbound flow, which says nothing about the backend's health. */
@@ -119,7 +118,7 @@ static __always_inline enum dp_end dp_deliver_origin(struct __sk_buff *skb, stru
 {
 	struct bpf_fib_lookup *fib = &w->route.fib;
 
-	if (!dp_origin_get() || dp_deliver_rewrite(skb, w, host) != DP_GO)
+	if (!dp_origin_get() || dp_deliver_rewrite(skb, w, host))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_tag_for(skb, l);
 	if (!l->ifindex)
@@ -138,13 +137,9 @@ __noinline enum dp_end dp_deliver(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();
 	struct dp_work *w = dp_work_get();
-	struct dp_local *l;
-	enum dp_step out;
+	struct dp_local *l = w ? dp_local_get(w->hop.slot) : 0;
 
-	if (!w || !host)
-		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
-	l = dp_local_get(w->hop.slot);
-	if (!l)
+	if (!l || !host)
 		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
 	if (DP_RARE(w->hop.origin))
 		return dp_deliver_origin(skb, w, l, host);
@@ -153,9 +148,8 @@ __noinline enum dp_end dp_deliver(struct __sk_buff *skb)
 	if (dp_addr_same(dp_request_of(w)->src, l->addr) && dp_alias_put(skb, 0))
 		return DP_OUT(DP_R_FLOW_PORT_CLASH, TC_ACT_SHOT);
 	dp_addr_copy(w->nat.addr, l->addr);
-	out = dp_deliver_rewrite(skb, w, host);
-	if (out != DP_GO)
-		return dp_end_of(out);
+	if (dp_deliver_rewrite(skb, w, host))
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	if (w->pkt.frag != DP_FRAG_LATER)
 		dp_outcome_request(&w->pkt, w->hop.slot, w->hop.cport_be, w->hop.bport_be);
 	if (w->path.is_mesh)
@@ -191,10 +185,7 @@ static __always_inline enum dp_step dp_deliver_where(struct __sk_buff *skb, stru
 	enum dp_step out;
 	int rc;
 
-	w->hop.node_idx = 0;
-	w->hop.is_direct = 0;
-	w->hop.reason = 0;
-	w->hop.origin = 0;
+	w->hop = (struct dp_hop){};
 	rc = dp_second_edge(w);
 	if (rc < 0 || (rc && dp_search_told()))
 		return DP_STOP(DP_R_REPLY_NO_EDGE, TC_ACT_SHOT);

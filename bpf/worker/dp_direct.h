@@ -24,13 +24,6 @@
 #include "bpf/worker/dp_tag.h"
 #include "bpf/worker/dp_young.h"
 
-/* The flow dp_work.pkt under dp_work.hop.cport_be, as the application sees it. */
-static __always_inline int dp_direct_rewrite(struct __sk_buff *skb, struct dp_work *w)
-{
-	dp_nat_set(w, DP_DESTINATION, w->pkt.dst, w->hop.cport_be, w->pkt.dport_be);
-	return dp_nat(skb);
-}
-
 /* The entry of a flow whose client port is shifted: kept fresh with its way back. 0: it counts no more. */
 static __always_inline int dp_direct_keep(struct dp_work *w, struct dp_flow_fwd *f,
 					  __u32 is_assured)
@@ -68,10 +61,10 @@ static __always_inline int dp_direct_is_shared(const struct dp_flow_rev *r, cons
 	return (r->state & DP_FLOW_DIRECT) && r->cport_be == p->sport_be;
 }
 
-/* A packet to the backend of `l`, by its own address: its way back is entered. */
-static __always_inline void dp_direct_note(struct __sk_buff *skb, struct dp_work *w,
-					   const struct dp_self *self, struct dp_local *l,
-					   __u32 *mark)
+/* A packet to the backend of `l`, by its own address: its way back is entered. Returns 1 if the application must see the
+ * client port dp_work.hop.cport_be. */
+static __always_inline int dp_direct_note(struct dp_work *w, const struct dp_self *self,
+					  struct dp_local *l, __u32 *mark)
 {
 	struct dp_flow_fwd *f;
 	struct dp_flow_rev *r;
@@ -82,14 +75,11 @@ static __always_inline void dp_direct_note(struct __sk_buff *skb, struct dp_work
 	w->tunnel.edge_idx = self->node_idx;
 	dp_fwd_key(&w->pkt, &w->fwd_key);
 	f = *mark & DP_BPORT_SHIFTED ? dp_fwd_find(&w->fwd_key, &is_assured) : 0;
-	if (f && dp_direct_keep(w, f, is_assured)) {
-		(void)dp_direct_rewrite(skb,
-					w); /* fails for want of memory: the sender tries again */
-		return;
-	}
+	if (f && dp_direct_keep(w, f, is_assured))
+		return 1;
 	/* A connection is entered when it begins. */
 	if (w->pkt.l4_proto == IPPROTO_TCP && !dp_is_syn(&w->pkt))
-		return;
+		return 0;
 	if (f)
 		dp_fwd_drop(&w->fwd_key); /* the same flow's of an earlier time */
 	w->hop.slot = slot;
@@ -101,9 +91,9 @@ static __always_inline void dp_direct_note(struct __sk_buff *skb, struct dp_work
 		r->seen_s = dp_now_s();
 		dp_state_advance(&w->rev_key, r, r->state,
 				 (r->state & DP_FLOW_ANSWERED) | DP_FLOW_DIRECT);
-	} else if (dp_direct_begin(w, mark)) {
-		(void)dp_direct_rewrite(skb, w);
+		return 0;
 	}
+	return dp_direct_begin(w, mark);
 }
 
 /* Is dp_work.pkt a SYN whose answer would be dropped without a flow (dp_evicted.h)? If so, hop.slot names the backend. */

@@ -57,20 +57,6 @@ __noinline int dp_frag_worker_note(__u32 is_dropped)
 	return dp_frag_put(w, DP_FRAG_WORKER_OUT) ? 1 : 0;
 }
 
-/* Backend or this machine ->, a first fragment that is no reply: nor is what follows it, though it bear the id of an
- * earlier reply. DP_IS_PASS. */
-/* Work: reads pkt; changes frag_key. */
-__noinline enum dp_step dp_frag_worker_other(void)
-{
-	struct dp_work *w = dp_work_get();
-
-	if (w) {
-		dp_frag_key_set(w, DP_FRAG_WORKER_OUT);
-		bpf_map_delete_elem(&dp_frag_out, &w->frag_key);
-	}
-	return DP_IS_PASS;
-}
-
 /* Backend ->, a later fragment in dp_work.pkt: DP_GO with dp_work.back filled in; DP_IS_PASS: not of a reply that we know;
  * or the end. */
 /* Work: changes back, frag_key, pkt. */
@@ -89,12 +75,8 @@ __noinline enum dp_step dp_frag_worker_out(void)
 		return DP_STOP(reason, TC_ACT_SHOT);
 	if (f->drop)
 		return DP_STOP(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
+	w->back = (struct dp_back){.edge_idx = f->node_idx, .slot = f->slot};
 	dp_addr_copy(w->back.vip, f->vip);
-	w->back.way = 0;
-	w->back.vport_be = 0;
-	w->back.cport_be = 0;
-	w->back.edge_idx = f->node_idx;
-	w->back.slot = f->slot;
 	return DP_GO;
 }
 

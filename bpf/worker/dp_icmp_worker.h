@@ -146,7 +146,7 @@ __noinline enum dp_step dp_icmp_worker_out(struct __sk_buff *skb)
 	if (!r || (r->state & DP_FLOW_DIRECT) || dp_leaves_from_vip(skb, &w->pkt))
 		return DP_IS_PASS;
 	dp_back_set(w, r);
-	dp_signal_icmp(skb, w->path.hook == DP_REPLY_BRIDGE);
+	dp_signal_icmp(skb);
 	return dp_icmp_to_vip(skb, w);
 }
 

@@ -55,12 +55,8 @@ static __always_inline int dp_slot_serves(const struct dp_local *l, __u32 use_co
 /* Is this backend of ours known to be unhealthy? */
 static __always_inline int dp_slot_is_dead(const struct dp_local *l)
 {
-	__u32 backend_idx = l->backend_idx;
-	__u64 *word;
+	__u64 *word = l->backend_idx ? dp_array_at(&dp_backend, l->backend_idx) : 0;
 
-	if (!backend_idx)
-		return 0;
-	word = bpf_map_lookup_elem(&dp_backend, &backend_idx);
 	return word && DP_BE_STATE(*(volatile __u64 *)word) != DP_BE_UP;
 }
 

@@ -20,8 +20,7 @@ static __always_inline struct dp_own *dp_own_find(const void *addr)
 	__u32 first = dp_vip_slot(addr);
 
 	for (__u32 i = 0; i < DP_OWN_TRIES; i++) {
-		__u32 slot = (first + i) & (DP_OWN_SLOTS - 1);
-		struct dp_own *own = bpf_map_lookup_elem(&dp_own, &slot);
+		struct dp_own *own = dp_array_at(&dp_own, (first + i) & (DP_OWN_SLOTS - 1));
 
 		if (!own || dp_addr_is_zero(own->addr))
 			return 0;
@@ -92,20 +91,15 @@ __noinline enum dp_end dp_own_deliver(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();
 	struct dp_work *w = dp_work_get();
-	struct dp_local *l;
+	struct dp_local *l = w ? dp_local_get(w->hop.slot) : 0;
+	enum dp_reason reason;
 	enum dp_end out;
 
-	if (!w || !host)
+	if (!l || !host)
 		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
-	l = dp_local_get(w->hop.slot);
-	if (!l)
-		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
-	if (!l->ifindex) {
-		enum dp_reason reason = dp_alias_put(skb, 0);
-
-		if (reason)
-			return DP_OUT(reason, TC_ACT_SHOT);
-	}
+	reason = l->ifindex ? 0 : dp_alias_put(skb, 0);
+	if (reason)
+		return DP_OUT(reason, TC_ACT_SHOT);
 	w->path.is_mesh = 1; /* whatever it was, it is to be brought to where packets come in */
 	w->path.mss_overhead = 0;
 	if (!w->pkt.frag && !w->hop.reason)

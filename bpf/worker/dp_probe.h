@@ -50,8 +50,7 @@ static __always_inline int dp_is_probe(const struct dp_work *w)
 
 static __always_inline struct dp_probe *dp_probe_find(const void *vip, __be16 vport_be)
 {
-	__u32 slot = bpf_ntohs(vport_be) % DP_PROBE_SLOTS;
-	struct dp_probe *p = bpf_map_lookup_elem(&dp_probe, &slot);
+	struct dp_probe *p = dp_array_at(&dp_probe, bpf_ntohs(vport_be) % DP_PROBE_SLOTS);
 
 	return p && p->node_idx && p->vport_be == vport_be && dp_addr_same(p->vip, vip) ? p : 0;
 }
@@ -74,19 +73,6 @@ static __always_inline enum dp_end dp_probe_tunnel(struct __sk_buff *skb, struct
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	rc = dp_encap(skb, DP_BARE);
 	return rc ? DP_OUT(rc, TC_ACT_SHOT) : DP_OUT(reason, dp_send_mesh(host));
-}
-
-/* Rewrites the source address to the VIP in dp_work.pkt.dst, and both ports, in the packet and in dp_work.pkt. */
-static __always_inline int dp_probe_nat_source(struct __sk_buff *skb, struct dp_work *w,
-					       __be16 sport_be, __be16 dport_be)
-{
-	dp_nat_set(w, DP_SOURCE, w->pkt.dst, sport_be, dport_be);
-	if (dp_nat(skb))
-		return -1;
-	dp_addr_copy(w->pkt.src, w->nat.addr);
-	w->pkt.sport_be = sport_be;
-	w->pkt.dport_be = dport_be;
-	return 0;
 }
 
 /* ---- On the peer ---- */
@@ -176,7 +162,6 @@ __noinline enum dp_end dp_probe_deliver(struct __sk_buff *skb)
 	struct dp_host *host = dp_host_get();
 	struct dp_work *w = dp_work_get();
 	struct dp_local *l = w ? dp_local_get(DP_TOKEN_SLOT(w->tunnel.key)) : 0;
-	enum dp_step out;
 
 	if (!w || !host || !l || !dp_slot_serves(l, DP_TOKEN_USE(w->tunnel.key)))
 		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
@@ -187,13 +172,13 @@ __noinline enum dp_end dp_probe_deliver(struct __sk_buff *skb)
 	w->hop.cport_be = (__be16)dp_probe_claim();
 	if (!w->hop.cport_be)
 		return DP_OUT(DP_R_FLOW_PORT_CLASH, TC_ACT_SHOT);
-	if (dp_tunnel_strip(skb) || dp_probe_nat_source(skb, w, w->hop.cport_be, w->pkt.dport_be))
+	if (dp_tunnel_strip(skb) ||
+	    dp_nat_and_update(skb, w, DP_SOURCE, w->pkt.dst, w->hop.cport_be, w->pkt.dport_be))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	w->path.mss_overhead = 0; /* the peer has clamped the SYN for the tunnel */
 	dp_addr_copy(w->nat.addr, l->addr);
-	out = dp_deliver_rewrite(skb, w, host);
-	if (out != DP_GO)
-		return dp_end_of(out);
+	if (dp_deliver_rewrite(skb, w, host))
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_tag_for(skb, l);
 	return l->ifindex ? dp_deliver_bridge(skb, w, DP_TOKEN_SLOT(w->tunnel.key), l->ifindex)
 			  : dp_deliver_host(skb, w, host);
@@ -202,10 +187,9 @@ __noinline enum dp_end dp_probe_deliver(struct __sk_buff *skb)
 /* The peer whose probe this packet answers, or 0. */
 static __always_inline struct dp_prober *dp_prober_of(const struct dp_pkt *p)
 {
-	struct dp_alias_key key __attribute__((aligned(8))) = {
-		.cport_be = p->dport_be, .bport_be = p->sport_be, .l4_proto = p->l4_proto};
+	struct dp_alias_key key __attribute__((aligned(8)));
 
-	dp_addr_copy(key.vip, p->dst);
+	dp_alias_key_of(p, 0, 0, &key);
 	return bpf_map_lookup_elem(&dp_prober, &key);
 }
 
@@ -221,7 +205,7 @@ __noinline enum dp_step dp_probe_answer(struct __sk_buff *skb)
 	to = dp_prober_of(&w->pkt);
 	if (!to)
 		return DP_IS_PASS;
-	if (dp_probe_nat_source(skb, w, to->vport_be, to->port_be))
+	if (dp_nat_and_update(skb, w, DP_SOURCE, w->pkt.dst, to->vport_be, to->port_be))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_nat_set(w, DP_DESTINATION, to->addr, w->pkt.sport_be, w->pkt.dport_be);
 	if (dp_nat(skb))

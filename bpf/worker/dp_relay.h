@@ -147,7 +147,7 @@ static __always_inline int dp_hop_may_have(const struct dp_work *w, __u32 node_i
 static __always_inline int dp_hop_take(__u32 svc_idx, __u32 node_idx)
 {
 	__u32 at = (svc_idx * 0x9e3779b1u ^ node_idx * 0x85ebca6bu) >> (32 - DP_HOPS_BITS);
-	struct dp_hops *h = bpf_map_lookup_elem(&dp_hops, &at);
+	struct dp_rate *h = bpf_map_lookup_elem(&dp_hops, &at);
 	struct dp_svc *svc = dp_svc_get(svc_idx);
 	__u32 span = dp_hz / DP_HOP_WINDOWS, max;
 	__u64 window = bpf_jiffies64() / (span ? span : 1);
@@ -206,10 +206,8 @@ static __always_inline enum dp_step dp_hop_back(struct dp_work *w)
 /* The flow dp_work.fwd_key is there: its next packets go straight on. If it can't be noted, each of them asks anew. */
 static __always_inline void dp_second_note(struct dp_work *w, __u32 node_idx, __u32 seen_s)
 {
-	__builtin_memset(&w->fwd, 0, sizeof(w->fwd));
-	w->fwd.edge_idx = w->tunnel.edge_idx;
-	w->fwd.seen_s = seen_s;
-	w->fwd.away_idx = node_idx;
+	w->fwd = (struct dp_flow_fwd){
+		.edge_idx = w->tunnel.edge_idx, .seen_s = seen_s, .away_idx = node_idx};
 	(void)dp_young_put(&w->fwd_key, DP_YOUNG_FWD, &w->fwd, 1);
 }
 
@@ -267,10 +265,9 @@ static __always_inline int dp_hop_is_alike(const struct dp_work *w)
 __noinline enum dp_end dp_second_send(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
-	struct dp_host *host = dp_host_get();
 	enum dp_reason rc;
 
-	if (!w || !host)
+	if (!w)
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	w->wrap.l2 = w->path.l2;
 	w->wrap.segment_bytes = dp_segment_bytes(skb, &w->pkt);

@@ -31,8 +31,7 @@ static __always_inline enum dp_end dp_reply_pass(__u32 hook)
 }
 
 static __always_inline enum dp_end dp_reply_mesh(struct __sk_buff *skb, struct dp_work *w,
-						 const struct dp_host *host, __u32 segment_bytes,
-						 __u32 mtu, __u32 reason)
+						 __u32 segment_bytes, __u32 mtu, __u32 reason)
 {
 	/* A datagram above the mesh MTU may exceed the edge's uplink too. The edge can neither fragment a merged packet, nor turn it
 	 * into an ICMP error. */
@@ -174,8 +173,7 @@ static __always_inline struct dp_node *dp_reply_edge(struct dp_work *w, const st
 	if (dp_is_shared(w->back.vip))
 		return edge;
 	for (__u32 try = 0; try < DP_EDGE_TRIES; try++) {
-		__u32 row = (first + try) % DP_MEET_ROWS,
-		      *idx = bpf_map_lookup_elem(&dp_meet, &row);
+		__u32 *idx = dp_array_at(&dp_meet, (first + try) % DP_MEET_ROWS);
 		__u32 node_idx = idx ? *(volatile __u32 *)idx : 0;
 
 		other = dp_node_get(node_idx);
@@ -223,7 +221,7 @@ __noinline enum dp_end dp_reply_send(struct __sk_buff *skb)
 	if (dp_reply_rewrite(skb, w, host, overhead))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	reason = dp_is_icmp(&w->pkt) ? DP_R_ICMP_BACK : dp_frag_reason(&w->pkt, DP_R_REPLY_ENCAP);
-	return dp_reply_mesh(skb, w, host, segment_bytes, mtu, reason);
+	return dp_reply_mesh(skb, w, segment_bytes, mtu, reason);
 }
 
 /* Turns a packet over a connection limit, or over a guest's MTU, into a reset or an ICMP error. That travels like a reply, but
@@ -247,7 +245,7 @@ __noinline enum dp_end dp_refuse(struct __sk_buff *skb, __u32 exceeded_mtu)
 	    dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol))
 		return dropped;
 	if (dp_node_other(w->back.edge_idx))
-		return dp_reply_mesh(skb, w, host, w->pkt.l3_bytes, DP_MTU_MIN, reason);
+		return dp_reply_mesh(skb, w, w->pkt.l3_bytes, DP_MTU_MIN, reason);
 	if (dp_caller_find(w->pkt.dst))
 		return dp_own_in(skb, reason);
 	dp_route_find(skb, w, host, w->pkt.src, w->pkt.sport_be, w->pkt.dst, w->pkt.dport_be,
@@ -294,6 +292,8 @@ __noinline enum dp_end dp_reply(struct __sk_buff *skb, __u32 hook)
 		kind = dp_flow_back(skb, hook == DP_REPLY_BRIDGE);
 	if (kind == DP_BACK_ORPHAN)
 		return dp_reply_drop(w, DP_R_REPLY_ORPHANED);
+	if (kind == DP_BACK_NOT && w->pkt.frag == DP_FRAG_FIRST)
+		dp_frag_forget(w, DP_FRAG_WORKER_OUT);
 	if (kind == DP_BACK_DIRECT)
 		out = DP_IS_PASS; /* a sender may have begun this flow before it was declared */
 	else if (w->pkt.frag == DP_FRAG_LATER)
@@ -301,7 +301,7 @@ __noinline enum dp_end dp_reply(struct __sk_buff *skb, __u32 hook)
 	else if (dp_is_icmp(&w->pkt) && !w->pkt.frag)
 		out = dp_icmp_worker_out(skb);
 	else if (kind == DP_BACK_NOT)
-		out = w->pkt.frag ? dp_frag_worker_other() : DP_IS_PASS;
+		out = DP_IS_PASS;
 	else if (w->pkt.frag && dp_frag_worker_note(0))
 		out = dp_stop(DP_OUT(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT));
 	if (out == DP_IS_PASS && dp_has_outbound()) {
@@ -312,7 +312,7 @@ __noinline enum dp_end dp_reply(struct __sk_buff *skb, __u32 hook)
 	if (out == DP_IS_PASS)
 		return kind == DP_BACK_DIRECT ? dp_direct_back(skb) : dp_reply_pass(hook);
 	if (w->pkt.tcp_flags & DP_TCP_RST)
-		dp_signal_reset(skb, hook == DP_REPLY_BRIDGE);
+		dp_signal_reset(skb);
 	if (out == DP_GO && kind == DP_BACK_FLOW)
 		dp_outcome_reply(&w->pkt, w->back.slot);
 	return out == DP_GO ? dp_reply_counted(skb, w) : dp_end_of(out);

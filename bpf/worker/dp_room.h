@@ -27,7 +27,7 @@ const volatile __u32 dp_has_prev = 0;
 
 static __always_inline struct dp_room *dp_room_get(void)
 {
-	return dp_only_entry(&dp_room);
+	return dp_array_at(&dp_room, 0);
 }
 
 static __always_inline enum dp_move dp_move_now(void)
@@ -120,7 +120,7 @@ static __always_inline int dp_room_bars_syn(const struct dp_flow_fwd_key *key)
 
 	if (!dp_room_is_spent(key, DP_ROOM_SHARE))
 		return 0;
-	beat = dp_only_entry(&dp_beat);
+	beat = dp_array_at(&dp_beat, 0);
 	return beat && bpf_ktime_get_ns() / 1000000000 <= beat->edgefwd_s + DP_SWEEPER_GONE_S;
 }
 

@@ -20,16 +20,17 @@ struct {
 } dp_signal SEC(".maps");
 
 /* Counts a refusal of the flow in dp_work.back, and puts it into the ring unless the backend's last one is too recent. */
-static __always_inline void dp_signal_send(const struct dp_work *w, __u32 kind, __u32 l4_proto,
-					   __u32 port_be)
+static __always_inline void dp_signal_send(const struct __sk_buff *skb, const struct dp_work *w,
+					   __u32 kind, __u32 l4_proto, __u32 port_be)
 {
+	__u32 is_forwarded = w->path.hook != DP_REPLY_BRIDGE && skb->ingress_ifindex;
 	__u32 slot = w->back.slot;
 	struct dp_local *l = dp_local_get(slot);
 	struct dp_pulse *pulse = dp_pulse_get(slot);
 	struct dp_signal *s;
 	__u64 now_ns;
 
-	if (!l || !l->live || !pulse)
+	if (!l || !l->live || !pulse || is_forwarded)
 		return;
 	__sync_fetch_and_add(&pulse->outcomes.refused, 1);
 	dp_outcome_sign(slot, l4_proto, port_be, DP_SIGN_REFUSED);
@@ -56,26 +57,20 @@ static __always_inline void dp_signal_send(const struct dp_work *w, __u32 kind, 
 	bpf_ringbuf_submit(s, 0);
 }
 
-/* Was it made on this machine (or, on a bridge, has the hook's caller matched the backend's address)? */
-static __always_inline int dp_signal_is_ours(const struct __sk_buff *skb, __u32 is_bridge)
-{
-	return is_bridge || !skb->ingress_ifindex;
-}
-
 /* A backend's reset (dp_work.pkt) of the flow in dp_work.back, not rewritten yet: does it say that nobody listens? */
-/* Work: reads back, pkt. */
-__noinline int dp_signal_reset(struct __sk_buff *skb, __u32 is_bridge)
+/* Work: reads back, path, pkt. */
+__noinline int dp_signal_reset(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	__be32 seq_be = 1;
 
-	if (!w || !(w->pkt.tcp_flags & DP_TCP_ACK) || !dp_signal_is_ours(skb, is_bridge))
+	if (!w || !(w->pkt.tcp_flags & DP_TCP_ACK))
 		return 0;
 	if (bpf_skb_load_bytes(skb, w->pkt.l4_off + offsetof(struct tcphdr, seq), &seq_be,
 			       sizeof(seq_be)) ||
 	    seq_be)
 		return 0;
-	dp_signal_send(w, DP_SIGNAL_RESET, IPPROTO_TCP, w->pkt.sport_be);
+	dp_signal_send(skb, w, DP_SIGNAL_RESET, IPPROTO_TCP, w->pkt.sport_be);
 	return 0;
 }
 
@@ -97,22 +92,22 @@ static __always_inline __u32 dp_signal_icmp_kind(const struct dp_pkt *p)
 }
 
 /* An ICMP error (dp_work.pkt) about a packet that the flow in dp_work.rev_key and dp_work.back delivered. */
-/* Work: reads back, embed, pkt, rev_key. */
-__noinline int dp_signal_icmp(struct __sk_buff *skb, __u32 is_bridge)
+/* Work: reads back, embed, path, pkt, rev_key. */
+__noinline int dp_signal_icmp(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_local *l;
 	__u32 kind;
 
-	if (!w || !dp_signal_is_ours(skb, is_bridge))
+	if (!w)
 		return 0;
 	kind = dp_signal_icmp_kind(&w->pkt);
 	l = kind ? dp_local_get(w->back.slot) : 0;
 	/* Host sockets' flows are found without their address. */
 	if (!l || !dp_addr_same(w->embed.dst, l->addr) ||
-	    (is_bridge && !dp_addr_same(w->pkt.src, l->addr)))
+	    (w->path.hook == DP_REPLY_BRIDGE && !dp_addr_same(w->pkt.src, l->addr)))
 		return 0;
-	dp_signal_send(w, kind, w->rev_key.l4_proto, w->rev_key.bport_be);
+	dp_signal_send(skb, w, kind, w->rev_key.l4_proto, w->rev_key.bport_be);
 	return 0;
 }
 

@@ -118,12 +118,15 @@ static __always_inline int dp_young_seek_prev(const void *key, __u32 kind)
 	return dp_young_move() ? dp_young_seek(key, kind | DP_YOUNG_PREV) : -1;
 }
 
+static __always_inline void *dp_older_map(__u32 kind)
+{
+	return kind == DP_YOUNG_FWD ? (void *)&dp_fwd_new : &dp_rev_new;
+}
+
 static __always_inline void *dp_older_find(const void *key, __u32 kind)
 {
-	if (!dp_older_counts(DP_HOST_NOT_OLDER))
-		return 0;
-	return kind == DP_YOUNG_FWD ? bpf_map_lookup_elem(&dp_fwd_new, key)
-				    : bpf_map_lookup_elem(&dp_rev_new, key);
+	return dp_older_counts(DP_HOST_NOT_OLDER) ? bpf_map_lookup_elem(dp_older_map(kind), key)
+						  : 0;
 }
 
 /* Returns the entry of this key, or NULL. *ret_may_have_left says whether the assured flows are worth another lookup. */
@@ -225,18 +228,11 @@ static __always_inline void dp_young_write(struct dp_young *s, __u32 at,
 	if (s->tag[at] != tag)
 		*(volatile __u32 *)&s->tag[at] = 0;
 	dp_young_barrier();
-	way->key[0] = key->word[0];
-	way->key[1] = key->word[1];
-	way->key[2] = key->word[2];
-	way->key[3] = key->word[3];
-	way->key[4] = key->word[4];
-	way->value[0] = value->word[0];
-	way->value[1] = value->word[1];
-	way->value[2] = value->word[2];
-	if (kind == DP_YOUNG_REV) {
-		way->value[3] = value->word[3];
-		way->value[4] = value->word[4];
-	}
+	*(struct dp_young_words *)way->key = *key;
+	if (kind == DP_YOUNG_REV)
+		__builtin_memcpy(way->value, value, sizeof(struct dp_flow_rev));
+	else
+		__builtin_memcpy(way->value, value, sizeof(struct dp_flow_fwd));
 	dp_young_barrier();
 	*(volatile __u32 *)&s->tag[at] = tag;
 }
@@ -291,10 +287,7 @@ static __always_inline int dp_young_put(const void *key, __u32 kind, const void 
 	if (dp_older_counts(DP_HOST_YOUNG)) {
 		if (!may_replace && dp_young_seek(key, kind) >= 0)
 			return -1;
-		return (kind == DP_YOUNG_FWD ? bpf_map_update_elem(&dp_fwd_new, key, value, flags)
-					     : bpf_map_update_elem(&dp_rev_new, key, value, flags))
-			       ? -1
-			       : 0;
+		return bpf_map_update_elem(dp_older_map(kind), key, value, flags) ? -1 : 0;
 	}
 	if (!may_replace && (dp_older_find(key, kind) || dp_young_seek_prev(key, kind) >= 0))
 		return -1;
@@ -326,12 +319,8 @@ __noinline int dp_young_leave(const struct dp_young_words *key, __u64 place)
 
 static __always_inline void dp_young_del(const void *key, __u32 kind)
 {
-	if (dp_older_counts(DP_HOST_NOT_OLDER)) {
-		if (kind == DP_YOUNG_FWD)
-			bpf_map_delete_elem(&dp_fwd_new, key);
-		else
-			bpf_map_delete_elem(&dp_rev_new, key);
-	}
+	if (dp_older_counts(DP_HOST_NOT_OLDER))
+		bpf_map_delete_elem(dp_older_map(kind), key);
 	if (dp_young_move())
 		(void)dp_young_leave(key, dp_young_hash(key, kind | DP_YOUNG_PREV));
 	(void)dp_young_leave(key, dp_young_hash(key, kind));
