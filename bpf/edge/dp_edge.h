@@ -23,13 +23,13 @@
 
 /* To a VIP with DP_VIP_REJECT, on a port without a service; or to a service with DP_SVC_REJECT.
  * XDP lets as many through as one CPU may answer. */
-static __always_inline enum dp_step dp_edge_reject(void *ctx, enum dp_reason reason,
-						   const enum dp_caller by)
+static __always_inline enum dp_step dp_edge_reject(void *ctx, struct dp_work *w,
+						   enum dp_reason reason, const enum dp_caller by)
 {
 	if (by == DP_BY_TRACE)
 		return DP_DROP(by, DP_R_REJECTED);
 	if (by == DP_BY_TC)
-		return dp_stop(dp_reject_tc(ctx, reason));
+		return dp_stop(dp_reject_tc(ctx, w, reason));
 	if (!dp_rate_take(DP_RATE_REJECT, DP_RATE_ERROR_MAX))
 		return DP_DROP(by, DP_R_ICMP_LIMITED);
 	return DP_STOP(DP_R_XDP_PASS, XDP_PASS);
@@ -134,7 +134,7 @@ static __always_inline enum dp_step dp_edge(void *ctx, struct dp_work *w, enum d
 	if (!w->choice.svc_idx) {
 		if (!(vip->flags & DP_VIP_REJECT))
 			return DP_DROP(by, DP_R_NO_SERVICE);
-		return dp_edge_reject(ctx, DP_R_NO_SERVICE, by);
+		return dp_edge_reject(ctx, w, DP_R_NO_SERVICE, by);
 	}
 	if (DP_RARE(w->choice.svc_idx & DP_PORT_BLOCK))
 		return dp_edge_block(ctx, w, by);
@@ -147,7 +147,7 @@ static __always_inline enum dp_step dp_edge(void *ctx, struct dp_work *w, enum d
 	    !dp_xdp_can_send())
 		return DP_STOP(DP_R_LEFT_TO_TC, XDP_PASS);
 	if ((svc->flags & DP_SVC_QUIC) &&
-	    (by == DP_BY_TC ? dp_quic_tc(ctx) : dp_quic_xdp(ctx)) == DP_IS_BACKEND)
+	    (by == DP_BY_TC ? dp_quic_tc(ctx, w) : dp_quic_xdp(ctx, w)) == DP_IS_BACKEND)
 		return DP_IS_BACKEND;
 	reason = dp_pick(p, svc, self, &w->choice);
 	if (reason)
@@ -173,9 +173,8 @@ static __always_inline int dp_edge_is_orphan(const struct dp_pkt *p, const struc
 
 /* The owner in dp_work.choice is suspect. Is the packet an orphan, whose flow is first sought on the reachable nodes? */
 /* Work: reads choice, pkt. */
-__noinline int dp_edge_searches_first(void)
+__noinline int dp_edge_searches_first(struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	struct dp_workers *workers = w ? dp_workers_get(w->choice.svc_idx) : 0;
 	struct dp_svc *svc = w ? dp_svc_get(w->choice.svc_idx) : 0;
 
@@ -196,8 +195,8 @@ static __always_inline void dp_choose_self(struct dp_choice *c)
 /* For a packet from a public interface: `out` of dp_edge(), unless that found no usable backend.
  * Then the packet may be refused, or TC looks for its flow: DP_IS_ORPHAN.
  * This machine's own packets do not come here, because the network's next edge may serve them. */
-static __always_inline enum dp_step dp_edge_unserved(void *ctx, const struct dp_work *w,
-						     enum dp_step out, const enum dp_caller by)
+static __always_inline enum dp_step dp_edge_unserved(void *ctx, struct dp_work *w, enum dp_step out,
+						     const enum dp_caller by)
 {
 	struct dp_svc *svc;
 
@@ -210,16 +209,15 @@ static __always_inline enum dp_step dp_edge_unserved(void *ctx, const struct dp_
 		dp_count_drop(w, 0);
 	if (!svc || !dp_is_refused(&w->pkt, svc))
 		return out;
-	return dp_edge_reject(ctx, DP_R_NO_BACKEND, by);
+	return dp_edge_reject(ctx, w, DP_R_NO_BACKEND, by);
 }
 
 /* No worker has the flow of an orphan that entered here. Its client gets a reset if the packet is
  * in mid-stream, and a refusal if the service has reject=on. How the program ends. */
 /* Work: reads choice, tunnel; changes bytes, embed, path, pkt, route. */
-__noinline enum dp_end dp_edge_orphan_end(struct __sk_buff *skb)
+__noinline enum dp_end dp_edge_orphan_end(struct __sk_buff *skb, struct dp_work *w)
 {
 	struct dp_host *host = dp_host_get();
-	struct dp_work *w = dp_work_get();
 	struct dp_svc *svc = w ? dp_svc_get(w->choice.svc_idx) : 0;
 	enum dp_end out;
 
@@ -228,10 +226,10 @@ __noinline enum dp_end dp_edge_orphan_end(struct __sk_buff *skb)
 	if (!host || !svc || !(dp_is_midstream(&w->pkt) || dp_is_refused(&w->pkt, svc)))
 		return DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT);
 	if (!w->path.is_mesh)
-		return dp_reject_tc(skb, DP_R_NO_BACKEND);
-	if (dp_tunnel_strip(skb) || dp_enframe(skb, w))
+		return dp_reject_tc(skb, w, DP_R_NO_BACKEND);
+	if (dp_tunnel_strip(skb, w) || dp_enframe(skb, w))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	out = dp_reject_tc(skb, DP_R_NO_BACKEND);
+	out = dp_reject_tc(skb, w, DP_R_NO_BACKEND);
 	if (DP_OUT_REASON(out) != DP_R_REJECTED)
 		return out;
 	/* The packet came back through the mesh, but the client is behind an uplink. */

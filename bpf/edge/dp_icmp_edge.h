@@ -40,10 +40,9 @@ static __always_inline int dp_answerable(const struct dp_pkt *p)
 
 /* The owner of the flow that dp_work.embed is of: 0 with dp_work.choice filled in, or the reason to drop. */
 /* Work: reads embed, pkt; changes choice. */
-__noinline enum dp_reason dp_icmp_pick(void)
+__noinline enum dp_reason dp_icmp_pick(struct dp_work *w)
 {
 	struct dp_self *self = dp_self_get();
-	struct dp_work *w = dp_work_get();
 	struct dp_svc *svc;
 
 	if (!w || !self || !dp_addr_same(w->embed.dst, w->pkt.dst))
@@ -71,11 +70,12 @@ static __always_inline int dp_echo_put(void *ctx, const enum dp_caller by, __u32
 }
 
 /* Swapping the addresses leaves the checksums as they are; the type changes, and the TTL. */
-static __always_inline int dp_echo_rewrite(void *ctx, const enum dp_caller by, struct dp_pkt *p)
+static __always_inline int dp_echo_rewrite(void *ctx, struct dp_work *w, const enum dp_caller by)
 {
+	const struct dp_pkt *p = &w->pkt;
 	__u8 hops = DP_ANSWER_TTL;
 
-	if (dp_swap_addrs(ctx, by, p->l3_off, p->family))
+	if (dp_swap_addrs(ctx, w, by, p->l3_off, p->family))
 		return -1;
 	if (p->family == 4)
 		return dp_echo_put(ctx, by, p->l3_off + offsetof(struct iphdr, ttl), hops) ||
@@ -92,13 +92,13 @@ static __always_inline int dp_eth_is_group(void *ctx, const enum dp_caller by)
 	return dp_load_by(ctx, by, 0, &first, 1) || (first & 1);
 }
 
-static __always_inline enum dp_step dp_echo(void *ctx, const enum dp_caller by, struct dp_pkt *p)
+static __always_inline enum dp_step dp_echo(void *ctx, struct dp_work *w, const enum dp_caller by)
 {
-	if (dp_has_options(p) || !dp_answerable(p) || dp_eth_is_group(ctx, by))
+	if (dp_has_options(&w->pkt) || !dp_answerable(&w->pkt) || dp_eth_is_group(ctx, by))
 		return DP_DROP(by, DP_R_ICMP_UNKNOWN);
 	if (!dp_rate_take(DP_RATE_ECHO, DP_RATE_ECHO_MAX))
 		return DP_DROP(by, DP_R_ICMP_LIMITED);
-	if (dp_echo_rewrite(ctx, by, p) || dp_swap_bytes(ctx, by, 0, ETH_ALEN))
+	if (dp_echo_rewrite(ctx, w, by) || dp_swap_bytes(ctx, w, by, 0, ETH_ALEN))
 		return DP_DROP(by, DP_R_ENCAP_FAILED);
 	return DP_STOP(DP_R_ECHO_ANSWERED, by == DP_BY_TC ? dp_send_back(ctx) : XDP_TX);
 }
@@ -110,11 +110,11 @@ static __always_inline enum dp_step dp_icmp_edge(void *ctx, struct dp_work *w,
 	enum dp_reason reason = DP_R_ICMP_UNKNOWN;
 
 	if (dp_icmp_is_echo(&w->pkt))
-		return dp_echo(ctx, by, &w->pkt);
+		return dp_echo(ctx, w, by);
 	if (dp_icmp_is_neighbour(&w->pkt))
 		return DP_IS_PASS;
-	if (!(by == DP_BY_TC ? dp_embed_tc(ctx, 1) : dp_embed_xdp(ctx)))
-		reason = dp_icmp_pick();
+	if (!(by == DP_BY_TC ? dp_embed_tc(ctx, w, 1) : dp_embed_xdp(ctx, w)))
+		reason = dp_icmp_pick(w);
 	if (reason)
 		return DP_DROP(by, reason);
 	return w->choice.svc_idx ? DP_IS_ROW : DP_IS_BACKEND;
@@ -122,11 +122,9 @@ static __always_inline enum dp_step dp_icmp_edge(void *ctx, struct dp_work *w,
 
 /* The tunnel is still on. DP_GO: it is about a service of ours and in that VIP's name, send it out. */
 /* Work: reads pkt, tunnel; changes embed. */
-__noinline enum dp_step dp_icmp_edge_out(struct __sk_buff *skb)
+__noinline enum dp_step dp_icmp_edge_out(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
-
-	if (!w || dp_embed_tc(skb, 0) || !dp_addr_same(w->embed.src, w->pkt.dst) ||
+	if (!w || dp_embed_tc(skb, w, 0) || !dp_addr_same(w->embed.src, w->pkt.dst) ||
 	    !dp_addr_same(w->embed.dst, w->pkt.src))
 		return DP_STOP(DP_R_ICMP_UNKNOWN, TC_ACT_SHOT);
 	if (!dp_port_admits(dp_port_word(w->embed.dst, w->embed.l4_proto, w->embed.dport_be),

@@ -67,16 +67,14 @@ static __always_inline __u32 dp_told_mtu(const struct dp_host *host, __u32 path_
 
 /* The bare packet at Ethernet doesn't fit into mtu bytes: tell the client. */
 /* Work: reads pkt, wrap; changes bytes. */
-__noinline enum dp_end dp_too_big(struct __sk_buff *skb, __u32 mtu)
+__noinline enum dp_end dp_too_big(struct __sk_buff *skb, struct dp_work *w, __u32 mtu)
 {
-	struct dp_work *w = dp_work_get();
-
 	if (!w || dp_is_untold(&w->pkt, w->wrap.segment_bytes) || !dp_answerable(&w->pkt) ||
 	    dp_eth_is_group(skb, DP_BY_TC))
 		return DP_OUT(DP_R_TOO_BIG, TC_ACT_SHOT);
 	if (!dp_rate_take(DP_RATE_ERROR, DP_RATE_ERROR_MAX))
 		return DP_OUT(DP_R_ICMP_LIMITED, TC_ACT_SHOT);
-	if (dp_too_big_make(skb, w->pkt.family, mtu))
+	if (dp_too_big_make(skb, w, mtu))
 		return DP_OUT(DP_R_TOO_BIG, TC_ACT_SHOT);
 	return DP_OUT(DP_R_TOO_BIG_SENT, dp_send_back(skb));
 }
@@ -85,21 +83,20 @@ __noinline enum dp_end dp_too_big(struct __sk_buff *skb, __u32 mtu)
 
 /* The reply came through the mesh, and the error goes to its worker. */
 /* Work: reads path, pkt, route, tunnel; changes bytes, wrap. */
-__noinline enum dp_end dp_reply_too_big(struct __sk_buff *skb)
+__noinline enum dp_end dp_reply_too_big(struct __sk_buff *skb, struct dp_work *w)
 {
 	const enum dp_end dropped = DP_OUT(DP_R_REPLY_TOO_BIG, TC_ACT_SHOT);
-	struct dp_work *w = dp_work_get();
 
-	if (!w || dp_reply_error_make(skb))
+	if (!w || dp_reply_error_make(skb, w))
 		return dropped;
 	w->wrap.node_idx = w->tunnel.from_idx;
 	w->wrap.key = DP_GRE_KEY(0, 0);
 	w->wrap.seq = 0;
 	w->wrap.l2 = DP_ETH_BYTES;
 	w->wrap.segment_bytes = skb->len - DP_ETH_BYTES;
-	if (dp_encap(skb, DP_BARE))
+	if (dp_encap(skb, w, DP_BARE))
 		return dropped;
-	return DP_OUT(DP_R_REPLY_TOO_BIG, dp_send_wrapped(skb));
+	return DP_OUT(DP_R_REPLY_TOO_BIG, dp_send_wrapped(skb, w));
 }
 
 /* ---- No service ---- */
@@ -123,9 +120,8 @@ static __always_inline void dp_reset_fill(struct tcphdr *tcp, const struct tcphd
 
 /* Makes the segment the reset that answers it. 0, or negative: it can't be answered, and may be half done. */
 /* Work: reads pkt; changes bytes. */
-__noinline int dp_reset_make(struct __sk_buff *skb)
+__noinline int dp_reset_make(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	__u32 head, payload;
 	struct tcphdr old, reset;
 	int is_partial;
@@ -150,26 +146,24 @@ __noinline int dp_reset_make(struct __sk_buff *skb)
 	return -dp_answer_put(skb, w, IPPROTO_TCP, sizeof(reset));
 }
 
-static __always_inline int dp_refusal_make(struct __sk_buff *skb, const struct dp_pkt *p)
+static __always_inline int dp_refusal_make(struct __sk_buff *skb, struct dp_work *w)
 {
-	if (p->l4_proto == IPPROTO_TCP)
-		return dp_reset_make(skb);
-	if (p->family == 4)
-		return dp_error_make(skb, DP_ICMP4_UNREACH << 8 | DP_ICMP4_NO_PORT, 0);
-	return dp_error_make(skb, DP_ICMP6_UNREACH << 8 | DP_ICMP6_NO_PORT, 0);
+	if (w->pkt.l4_proto == IPPROTO_TCP)
+		return dp_reset_make(skb, w);
+	if (w->pkt.family == 4)
+		return dp_error_make(skb, w, DP_ICMP4_UNREACH << 8 | DP_ICMP4_NO_PORT, 0);
+	return dp_error_make(skb, w, DP_ICMP6_UNREACH << 8 | DP_ICMP6_NO_PORT, 0);
 }
 
 /* `reason`: how a packet that cannot be answered is counted. */
 /* Work: reads pkt; changes bytes. */
-__noinline enum dp_end dp_reject_tc(struct __sk_buff *skb, __u32 reason)
+__noinline enum dp_end dp_reject_tc(struct __sk_buff *skb, struct dp_work *w, __u32 reason)
 {
-	struct dp_work *w = dp_work_get();
-
 	if (!w || !dp_answerable(&w->pkt) || dp_eth_is_group(skb, DP_BY_TC))
 		return DP_OUT(reason, TC_ACT_SHOT);
 	if (!dp_rate_take(DP_RATE_ERROR, DP_RATE_ERROR_MAX))
 		return DP_OUT(DP_R_ICMP_LIMITED, TC_ACT_SHOT);
-	if (dp_refusal_make(skb, &w->pkt))
+	if (dp_refusal_make(skb, w))
 		return DP_OUT(reason, TC_ACT_SHOT);
 	return DP_OUT(DP_R_REJECTED, dp_send_back(skb));
 }

@@ -125,10 +125,9 @@ static __always_inline __u32 dp_quic_bytes(const struct dp_pkt *p)
 
 /* The id is read in place: bpf_xdp_load_bytes() costs 37 ns. */
 /* Work: reads pkt; changes choice. */
-__noinline enum dp_step dp_quic_xdp(struct xdp_md *ctx)
+__noinline enum dp_step dp_quic_xdp(struct xdp_md *ctx, struct dp_work *w)
 {
 	void *data = (void *)(long)ctx->data, *end = (void *)(long)ctx->data_end;
-	struct dp_work *w = dp_work_get();
 	__u32 bytes, off;
 	__u8 *at;
 
@@ -149,9 +148,8 @@ __noinline enum dp_step dp_quic_xdp(struct xdp_md *ctx)
 }
 
 /* Work: reads pkt; changes bytes, choice. */
-__noinline enum dp_step dp_quic_tc(struct __sk_buff *skb)
+__noinline enum dp_step dp_quic_tc(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	__u32 bytes, off;
 
 	if (!w)

@@ -35,7 +35,7 @@ static __always_inline __u32 dp_quick_quic(struct xdp_md *ctx, const __u32 famil
 	if (!w || !dp_quick_parse(ctx, family, &w->pkt))
 		return 0;
 	w->choice.svc_idx = svc_idx;
-	return dp_quic_xdp(ctx) == DP_IS_BACKEND ? w->choice.backend_idx : 0;
+	return dp_quic_xdp(ctx, w) == DP_IS_BACKEND ? w->choice.backend_idx : 0;
 }
 
 /* Writer edged; reader XDP. */

@@ -39,7 +39,7 @@ __noinline int dp_share_follows(void)
 }
 
 /* For dp_work.pkt, which goes to a shared address. `is_xdp` is a constant in each caller. */
-static __always_inline int dp_share_has_service(void *ctx, const struct dp_work *w,
+static __always_inline int dp_share_has_service(void *ctx, struct dp_work *w,
 						const struct dp_vip *vip, const int is_xdp)
 {
 	const struct dp_pkt *p = &w->pkt;
@@ -48,7 +48,7 @@ static __always_inline int dp_share_has_service(void *ctx, const struct dp_work 
 		return 1;
 	if (p->frag)
 		return dp_share_follows();
-	return dp_is_icmp(p) && !(is_xdp ? dp_embed_xdp(ctx) : dp_embed_tc(ctx, 1)) &&
+	return dp_is_icmp(p) && !(is_xdp ? dp_embed_xdp(ctx, w) : dp_embed_tc(ctx, w, 1)) &&
 	       dp_addr_same(w->embed.dst, p->dst) &&
 	       dp_svc_on_port(vip, w->embed.l4_proto, w->embed.dport_be);
 }

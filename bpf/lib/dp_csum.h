@@ -127,10 +127,10 @@ __noinline __u32 dp_csum_of(struct __sk_buff *skb, __u32 off, __u32 end)
 /* Completes a checksum that is left to the NIC, which cannot compute it over parts of a packet. l2: the bytes of the link header.
  * 0, or -1: it may be half done. */
 /* Work: changes bytes. */
-__noinline int dp_csum_finish(struct __sk_buff *skb, __u32 l2, __u32 l4_off, __u32 l4_proto)
+__noinline int dp_csum_finish(struct __sk_buff *skb, struct dp_work *w, __u32 l2, __u32 l4_off,
+			      __u32 l4_proto)
 {
 	__u32 off = dp_csum_off(l4_off, l4_proto);
-	struct dp_work *w = dp_work_get();
 	__u16 check;
 
 	if (!dp_csum_is_pending(skb, off))

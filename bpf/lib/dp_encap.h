@@ -239,9 +239,8 @@ static __always_inline long dp_make_room(struct __sk_buff *skb, const struct dp_
 /* Puts GRE around the IP packet as dp_work.wrap says, and sets the mark that lets it out of the mesh device.
  * Returns 0, or the reason to drop. After TOO_BIG the packet is unchanged. */
 /* Work: reads path, pkt, tunnel, wrap; changes bytes. */
-__noinline enum dp_reason dp_encap(struct __sk_buff *skb, enum dp_wrapping was)
+__noinline enum dp_reason dp_encap(struct __sk_buff *skb, struct dp_work *w, enum dp_wrapping was)
 {
-	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
 	struct dp_node *node;
 	struct dp_outer o;
@@ -314,9 +313,8 @@ __noinline int dp_decap(struct __sk_buff *skb, __u32 strip, __u32 outer_family, 
 
 /* Strips the tunnel and makes the offsets in dp_work.pkt (and .embed) those of the bare packet. */
 /* Work: reads path, tunnel; changes embed, pkt. */
-__noinline int dp_tunnel_strip(struct __sk_buff *skb)
+__noinline int dp_tunnel_strip(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	__u32 strip;
 
 	if (!w || dp_untag(skb))

@@ -18,22 +18,20 @@
 #define DP_ANSWER_TTL 64
 
 /* Swaps two adjacent addresses or ports of `half` bytes each, which changes no checksum. Returns 0 on success. */
-static __always_inline int dp_swap_bytes(void *ctx, const enum dp_caller by, __u32 off,
-					 const __u32 half)
+static __always_inline int dp_swap_bytes(void *ctx, struct dp_work *w, const enum dp_caller by,
+					 __u32 off, const __u32 half)
 {
-	__u8 both[2 * sizeof(struct in6_addr)];
-
-	return dp_load_by(ctx, by, off, both + half, half) ||
-	       dp_load_by(ctx, by, off + half, both, half) ||
-	       dp_store_by(ctx, by, off, both, 2 * half);
+	return dp_load_by(ctx, by, off, w->bytes + half, half) ||
+	       dp_load_by(ctx, by, off + half, w->bytes, half) ||
+	       dp_store_by(ctx, by, off, w->bytes, 2 * half);
 }
 
-static __always_inline int dp_swap_addrs(void *ctx, const enum dp_caller by, __u32 l3_off,
-					 __u32 family)
+static __always_inline int dp_swap_addrs(void *ctx, struct dp_work *w, const enum dp_caller by,
+					 __u32 l3_off, __u32 family)
 {
 	if (family == 4)
-		return dp_swap_bytes(ctx, by, l3_off + offsetof(struct iphdr, saddr), 4);
-	return dp_swap_bytes(ctx, by, l3_off + offsetof(struct ipv6hdr, saddr), 16);
+		return dp_swap_bytes(ctx, w, by, l3_off + offsetof(struct iphdr, saddr), 4);
+	return dp_swap_bytes(ctx, w, by, l3_off + offsetof(struct ipv6hdr, saddr), 16);
 }
 
 /* An answer goes back by the interface of its question: out of it, or, to what this machine sends itself, into it. */
@@ -139,15 +137,14 @@ static __always_inline int dp_answer_put(struct __sk_buff *skb, struct dp_work *
 {
 	dp_answer_fill(w->bytes, &w->pkt, w->pkt.family, l4_proto, l4_bytes);
 	return dp_store(skb, DP_ETH_BYTES, w->bytes, dp_ip_bytes(w->pkt.family)) ||
-	       dp_swap_bytes(skb, DP_BY_TC, 0, ETH_ALEN);
+	       dp_swap_bytes(skb, w, DP_BY_TC, 0, ETH_ALEN);
 }
 
 /* Makes the packet an ICMP error about itself, type_code being type * 256 +
  * code. 0, or negative: it may be half done. */
 /* Work: reads pkt; changes bytes. */
-__noinline int dp_error_make(struct __sk_buff *skb, __u32 type_code, __u32 rest)
+__noinline int dp_error_make(struct __sk_buff *skb, struct dp_work *w, __u32 type_code, __u32 rest)
 {
-	struct dp_work *w = dp_work_get();
 	struct dp_error_head h = {bpf_htons(type_code), 0, bpf_htonl(rest)};
 	__u32 bytes, ip_bytes;
 	__u64 sum = 0;
@@ -174,25 +171,24 @@ __noinline int dp_error_make(struct __sk_buff *skb, __u32 type_code, __u32 rest)
 	return -dp_answer_put(skb, w, w->pkt.family == 4 ? IPPROTO_ICMP : IPPROTO_ICMPV6, bytes);
 }
 
-static __always_inline int dp_too_big_make(struct __sk_buff *skb, __u32 family, __u32 mtu)
+static __always_inline int dp_too_big_make(struct __sk_buff *skb, struct dp_work *w, __u32 mtu)
 {
-	if (family == 4)
-		return dp_error_make(skb, DP_ICMP4_UNREACH << 8 | DP_ICMP4_TOO_BIG, mtu & 0xffff);
-	return dp_error_make(skb, DP_ICMP6_TOO_BIG << 8,
+	if (w->pkt.family == 4)
+		return dp_error_make(skb, w, DP_ICMP4_UNREACH << 8 | DP_ICMP4_TOO_BIG,
+				     mtu & 0xffff);
+	return dp_error_make(skb, w, DP_ICMP6_TOO_BIG << 8,
 			     mtu < DP_IP6_MTU_MIN ? DP_IP6_MTU_MIN : mtu);
 }
 
 /* Makes the reply, bare at Ethernet, the error of a router that cannot fragment it: 0, or -1 if it
  * is to be dropped. Only a first fragment has the ports by which the sender finds its socket. */
 /* Work: reads pkt, route; changes bytes. */
-__noinline int dp_reply_error_make(struct __sk_buff *skb)
+__noinline int dp_reply_error_make(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
-
 	if (!w || w->pkt.frag == DP_FRAG_LATER || dp_is_icmp(&w->pkt) ||
 	    !dp_rate_take(DP_RATE_ERROR, DP_RATE_ERROR_MAX))
 		return -1;
-	return dp_too_big_make(skb, w->pkt.family, w->route.exceeded_mtu);
+	return dp_too_big_make(skb, w, w->route.exceeded_mtu);
 }
 
 #endif

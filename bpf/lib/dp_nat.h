@@ -58,9 +58,8 @@ static __always_inline int dp_nat_l4(struct __sk_buff *skb, const struct dp_pkt 
 /* Rewrites dp_work.pkt as dp_work.nat says; of a later fragment, the address alone. 0, or negative and the packet may be
  * half rewritten: drop it. Offsets in dp_work.pkt are those of now. */
 /* Work: reads nat, pkt. */
-__noinline int dp_nat(struct __sk_buff *skb)
+__noinline int dp_nat(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	__u32 diff;
 
 	if (!w)
@@ -77,7 +76,7 @@ static __always_inline int dp_nat_and_update(struct __sk_buff *skb, struct dp_wo
 					     __be16 sport_be, __be16 dport_be)
 {
 	dp_nat_set(w, side, addr, sport_be, dport_be);
-	if (dp_nat(skb))
+	if (dp_nat(skb, w))
 		return -1;
 	dp_addr_copy(side == DP_SOURCE ? w->pkt.src : w->pkt.dst, w->nat.addr);
 	w->pkt.sport_be = w->nat.sport_be;

@@ -75,10 +75,8 @@ static __always_inline void dp_embed_turn(struct dp_pkt *e)
 
 /* Fills dp_work.embed. is_reply: the quoted packet went from the service to the client. 0, or nothing to go by. */
 /* Work: reads pkt; changes embed. */
-__noinline int dp_embed_tc(struct __sk_buff *skb, __u32 is_reply)
+__noinline int dp_embed_tc(struct __sk_buff *skb, struct dp_work *w, __u32 is_reply)
 {
-	struct dp_work *w = dp_work_get();
-
 	if (!w || !dp_icmp_is_error(&w->pkt) ||
 	    bpf_skb_pull_data(skb, skb->len < DP_ICMP_PULL_BYTES ? skb->len : DP_ICMP_PULL_BYTES))
 		return -1;
@@ -91,10 +89,8 @@ __noinline int dp_embed_tc(struct __sk_buff *skb, __u32 is_reply)
 }
 
 /* Work: reads pkt; changes embed. */
-__noinline int dp_embed_xdp(struct xdp_md *ctx)
+__noinline int dp_embed_xdp(struct xdp_md *ctx, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
-
 	if (!w || !dp_icmp_is_error(&w->pkt) ||
 	    dp_embed_parse((void *)(long)ctx->data, (void *)(long)ctx->data_end, &w->pkt,
 			   &w->embed))
@@ -155,9 +151,8 @@ static __always_inline int dp_embed_nat(struct __sk_buff *skb, const struct dp_w
 /* Rewrites dp_work.pkt and the packet it quotes as dp_work.nat says: its own address of that side, the quoted packet's of
  * the other. 0, or negative and it may be half rewritten: drop it. */
 /* Work: reads embed, nat, pkt. */
-__noinline int dp_icmp_nat(struct __sk_buff *skb)
+__noinline int dp_icmp_nat(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	__u64 icmp = 0, ignored = 0, addr_diff;
 
 	if (!w || dp_embed_nat(skb, w, &icmp))

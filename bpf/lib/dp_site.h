@@ -76,9 +76,8 @@ static __always_inline int dp_send_frame(struct __sk_buff *skb, __u32 l3_off, co
 /* The verdict that sends a packet after dp_encap(). Only WireGuard carries what exceeds the mesh MTU. It also carries fragments,
  * because a small last one must not overtake the large first one. */
 /* Work: reads pkt, wrap. */
-__noinline int dp_send_wrapped(struct __sk_buff *skb)
+__noinline int dp_send_wrapped(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
 	struct dp_l2 *l2;
 

@@ -63,7 +63,7 @@ static long dp_split_step(__u32 round, struct dp_split *s)
 /* Sends the bare packet at Ethernet out of an interface, in fragments of at most `mtu` bytes.
  * The caller must not read dp_work afterwards. */
 /* Work: changes bytes. */
-__noinline enum dp_end dp_split(struct __sk_buff *skb, __u32 ifindex, __u32 mtu)
+__noinline enum dp_end dp_split(struct __sk_buff *skb, struct dp_work *w, __u32 ifindex, __u32 mtu)
 {
 	const enum dp_end dropped = DP_OUT(DP_R_REPLY_TOO_BIG, TC_ACT_SHOT);
 	struct dp_split s = {.skb = skb, .ifindex = ifindex, .mtu = mtu};
@@ -76,7 +76,7 @@ __noinline enum dp_end dp_split(struct __sk_buff *skb, __u32 ifindex, __u32 mtu)
 	if (s.ip.version != 4 || s.ip.ihl != 5 || (frag & DP_IP4_DF))
 		return dropped;
 	if (!frag && (s.ip.protocol == IPPROTO_UDP || s.ip.protocol == IPPROTO_TCP) &&
-	    dp_csum_finish(skb, DP_ETH_BYTES, DP_SPLIT_L4_OFF, s.ip.protocol))
+	    dp_csum_finish(skb, w, DP_ETH_BYTES, DP_SPLIT_L4_OFF, s.ip.protocol))
 		return dropped;
 	bpf_loop(DP_SPLIT_PIECES_MAX, dp_split_step, &s, 0);
 	if (s.is_failed || bpf_ntohs(s.ip.tot_len) > mtu || dp_split_put_header(skb, &s.ip))

@@ -38,11 +38,12 @@ static __always_inline void dp_transit_sent(__u32 node_idx, __u32 key, __u32 byt
 
 static __always_inline void dp_transit_heard(__u32 node_idx, __u32 key, __u32 bytes)
 {
-	struct dp_transit_peer *peer = dp_transit_peer(node_idx);
+	struct dp_transit *t = dp_transit_get();
 
+	if (t)
+		dp_lanes_mark(&t->peer[node_idx % DP_NODE_MAX].heard,
+			      DP_LANE_OF_TOKEN(key) | DP_LANE_OF_SIZE(bytes));
 	dp_mark_heard(node_idx);
-	if (peer)
-		dp_lanes_mark(&peer->heard, DP_LANE_OF_TOKEN(key) | DP_LANE_OF_SIZE(bytes));
 }
 
 static __always_inline __u32 dp_transit_place(const void *client)
@@ -97,7 +98,7 @@ __noinline int dp_transit_egress(struct __sk_buff *skb)
 	struct dp_work *w = dp_work_get();
 	__u32 svc_idx;
 
-	if (!w || dp_parse_skb(skb, ETH_HLEN, skb->protocol))
+	if (!w || dp_parse_skb(skb, w, ETH_HLEN, skb->protocol))
 		return 0;
 	svc_idx = dp_svc_at(w->pkt.src, w->pkt.l4_proto, w->pkt.sport_be);
 	dp_transit_leave(svc_idx, w->pkt.dst, (void *)(long)skb->data, (void *)(long)skb->data_end);
@@ -113,11 +114,10 @@ static __always_inline int dp_may_drop_all_acks(__u32 limit_pps)
 
 /* dp_work.pkt is a flow's first SYN-ACK, or a SYN that the client repeats after it. */
 /* Work: reads pkt. */
-__noinline int dp_transit_offered(__u32 svc_idx, __u32 edge_idx, __u32 is_reply)
+__noinline int dp_transit_offered(struct dp_work *w, __u32 svc_idx, __u32 edge_idx, __u32 is_reply)
 {
 	struct dp_transit *t = dp_transit_get();
 	struct dp_svc *svc = dp_svc_get(svc_idx);
-	struct dp_work *w = dp_work_get();
 	const __u8 *client;
 	__u32 lane;
 

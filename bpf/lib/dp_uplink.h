@@ -140,10 +140,9 @@ static __always_inline void dp_route_find(struct __sk_buff *skb, struct dp_work 
 /* The interface on which a reverse path filter expects the IPv4 packet at this offset: the one that
  * its reply would take. 0 = unknown. */
 /* Work: reads path; changes route. */
-__noinline __u32 dp_route_reverse(struct __sk_buff *skb, __u32 l3_off)
+__noinline __u32 dp_route_reverse(struct __sk_buff *skb, struct dp_work *w, __u32 l3_off)
 {
 	struct dp_host *host = dp_host_get();
-	struct dp_work *w = dp_work_get();
 	struct bpf_fib_lookup *fib;
 	__be32 addr[2];
 	long rc;

@@ -3,7 +3,8 @@
  *
  * The verifier allows 512 bytes of stack for all frames together, so what is large lives here. Programs of one CPU
  * never interleave (all run with bottom halves off); what an earlier packet left is stale: write before you read.
- * Functions that are verified by themselves (global ones) take only the context and scalars. The line "Work:" above each of them
+ * Functions that are verified by themselves (global ones) get it as an argument, and must check it for NULL. Linux 6.1 accepts no
+ * argument as a map's key or value, so a function that needs one calls dp_work_get(). The line "Work:" above each global function
  * lists the parts of struct dp_work that it and its callees read and write. tests/lib/check_bpf_work.py keeps these lines true.
  */
 #ifndef DP_WORK_H
@@ -338,10 +339,10 @@ static __always_inline __u32 dp_skb_family(const struct __sk_buff *skb)
  * (pulling copies, and most of what passes on egress isn't ours). 0 or the reason, as dp_parse(). */
 #define DP_PULL_BYTES 256u
 /* Work: changes pkt. */
-__noinline enum dp_reason dp_parse_skb(struct __sk_buff *skb, __u32 l3_off, __u32 eth_proto_be)
+__noinline enum dp_reason dp_parse_skb(struct __sk_buff *skb, struct dp_work *w, __u32 l3_off,
+				       __u32 eth_proto_be)
 {
 	__u32 linear = skb->data_end - skb->data;
-	struct dp_work *w = dp_work_get();
 	enum dp_reason rc;
 
 	if (!w)

@@ -227,10 +227,9 @@ static __always_inline enum dp_step dp_xlat_send(struct __sk_buff *skb, const st
 
 /* Sends a request or reply as dp_work.wrap says, in either format. After TOO_BIG, the packet is unchanged. */
 /* Work: reads path, pkt, tunnel, wrap; changes bytes. */
-__noinline enum dp_end dp_tunnel_send(struct __sk_buff *skb, __u32 reason)
+__noinline enum dp_end dp_tunnel_send(struct __sk_buff *skb, struct dp_work *w, __u32 reason)
 {
 	struct dp_host *host = dp_host_get();
-	struct dp_work *w = dp_work_get();
 	struct dp_node *node = w ? dp_node_get(w->wrap.node_idx) : 0;
 	enum dp_step out = DP_GO;
 	enum dp_reason rc;
@@ -239,13 +238,14 @@ __noinline enum dp_end dp_tunnel_send(struct __sk_buff *skb, __u32 reason)
 		out = dp_xlat_send(skb, &w->wrap, host, node, w->pkt.l4_proto, reason);
 	if (out != DP_GO)
 		return dp_end_of(out);
-	rc = dp_encap(skb, DP_BARE);
-	return rc ? DP_OUT(rc, TC_ACT_SHOT) : DP_OUT(reason, dp_send_wrapped(skb));
+	rc = dp_encap(skb, w, DP_BARE);
+	return rc ? DP_OUT(rc, TC_ACT_SHOT) : DP_OUT(reason, dp_send_wrapped(skb, w));
 }
 
 /* Sends edged's ping in dp_work.pkt as an offer to that node. */
 /* Work: reads pkt. */
-__noinline enum dp_step dp_xlat_offer(struct __sk_buff *skb, __u32 node_idx, __u32 is_agreed)
+__noinline enum dp_step dp_xlat_offer(struct __sk_buff *skb, struct dp_work *w, __u32 node_idx,
+				      __u32 is_agreed)
 {
 	struct dp_xlat_header h = {.class_label_be = bpf_htonl(0x60000000u),
 				   .l4_proto = IPPROTO_UDP,
@@ -253,7 +253,6 @@ __noinline enum dp_step dp_xlat_offer(struct __sk_buff *skb, __u32 node_idx, __u
 	__u32 flags = DP_XLAT_OFFER | (is_agreed ? DP_XLAT_AGREED : 0);
 	struct dp_node *node = dp_node_get(node_idx);
 	struct dp_host *host = dp_host_get();
-	struct dp_work *w = dp_work_get();
 
 	if (!node || !host || !w ||
 	    dp_xlat_node(dp_xlat_head(dp_xlat_tag(node->addr), 0)) != node_idx)

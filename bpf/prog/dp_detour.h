@@ -52,7 +52,7 @@ int dp_detour(struct __sk_buff *skb)
 	struct dp_host *host = dp_host_get();
 	struct dp_work *w = dp_work_get();
 
-	if (!w || !host || dp_parse_skb(skb, 0, skb->protocol) || !dp_detour_takes(skb, w, host))
+	if (!w || !host || dp_parse_skb(skb, w, 0, skb->protocol) || !dp_detour_takes(skb, w, host))
 		return BPF_OK;
 	skb->mark = ~host->gre_mark;
 	return (int)bpf_redirect(host->mesh_ifindex, 0);

@@ -55,7 +55,7 @@ __noinline int dp_hairpin_take(struct __sk_buff *skb, __u32 l2)
 	struct dp_vip *vip;
 	__u32 mtu = 0;
 
-	if (!w || !dp_skb_is_ip(skb) || dp_parse_skb(skb, l2, skb->protocol))
+	if (!w || !dp_skb_is_ip(skb) || dp_parse_skb(skb, w, l2, skb->protocol))
 		return TC_ACT_UNSPEC;
 	vip = dp_vip_find(w->pkt.dst);
 	if (!vip || !dp_is_own_share(vip) || dp_is_from_vip(&w->pkt) ||

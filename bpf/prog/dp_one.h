@@ -63,7 +63,7 @@ static __always_inline enum dp_end dp_one_out_run(struct __sk_buff *skb)
 
 	if (host && host->gre_mark && skb->mark == host->gre_mark)
 		return DP_OUT(DP_R_MESH_OUT_MARKED, TC_ACT_UNSPEC);
-	if (!w || !host || !dp_skb_is_ip(skb) || dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol))
+	if (!w || !host || !dp_skb_is_ip(skb) || dp_parse_skb(skb, w, DP_ETH_BYTES, skb->protocol))
 		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
 	if (w->pkt.l4_proto == IPPROTO_GRE && dp_is_mesh_addr(host, w->pkt.src))
 		return DP_OUT(DP_R_GRE_UNMARKED, TC_ACT_SHOT);

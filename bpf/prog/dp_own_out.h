@@ -81,9 +81,10 @@ static __always_inline enum dp_end dp_own_remote(struct __sk_buff *skb, struct d
 	enum dp_end out;
 
 	dp_wrap_choice(skb, w, w->path.l2);
-	out = dp_tunnel_send(skb, dp_frag_reason(&w->pkt, DP_R_FORWARDED));
+	out = dp_tunnel_send(skb, w, dp_frag_reason(&w->pkt, DP_R_FORWARDED));
 	if (DP_OUT_REASON(out) == DP_R_TOO_BIG)
-		return dp_too_big(skb, host->mesh_mtu - dp_overhead(host, node->addr, w->wrap.seq));
+		return dp_too_big(skb, w,
+				  host->mesh_mtu - dp_overhead(host, node->addr, w->wrap.seq));
 	return out;
 }
 
@@ -138,13 +139,13 @@ __noinline enum dp_step dp_own_out(struct __sk_buff *skb, __u32 is_hairpin)
 	vip = dp_vip_find(w->pkt.dst);
 	if (!vip || !host->mesh_ifindex)
 		return DP_IS_PASS;
-	out = dp_probe_answer(skb);
+	out = dp_probe_answer(skb, w);
 	if (out != DP_IS_PASS || !self->ready)
 		return out;
 	if (!is_hairpin &&
 	    ((vip->flags & DP_VIP_AMBIGUOUS) || !dp_own_is_plain(w, vip) || dp_own_note(skb)))
 		return DP_IS_PASS;
-	out = dp_probe_send(skb);
+	out = dp_probe_send(skb, w);
 	if (out != DP_IS_PASS)
 		return out;
 	out = dp_edge(skb, w, 0, DP_BY_TC, 0, 0);
@@ -162,7 +163,7 @@ __noinline enum dp_step dp_own_out(struct __sk_buff *skb, __u32 is_hairpin)
 		return out;
 	if (out == DP_IS_ORPHAN)
 		dp_choose_self(&w->choice);
-	if (is_hairpin && dp_alias_put(skb, 1))
+	if (is_hairpin && dp_alias_put(skb, w, 1))
 		return DP_STOP(DP_R_FLOW_PORT_CLASH, TC_ACT_SHOT);
 	if (is_hairpin)
 		(void)dp_hairpin_mark();
@@ -186,7 +187,7 @@ static __always_inline enum dp_end dp_hairpin_out(struct __sk_buff *skb, struct 
 	if (is_reply) {
 		if (dp_alias_back(skb, 1) != DP_GO ||
 		    bpf_skb_store_bytes(skb, 0, w->alias.macs, sizeof(w->alias.macs), 0) ||
-		    dp_swap_bytes(skb, DP_BY_TC, 0, ETH_ALEN))
+		    dp_swap_bytes(skb, w, DP_BY_TC, 0, ETH_ALEN))
 			return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
 		return DP_OUT(DP_R_PASS_NOT_OURS, dp_hairpin_leave(w->alias.ifindex));
 	}

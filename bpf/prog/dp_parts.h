@@ -75,10 +75,9 @@ __noinline int dp_resize(struct __sk_buff *skb, __u32 bytes)
 
 /* Sends all parts but the last, and turns the packet into the last one. 0, or it has failed. */
 /* Work: changes part. */
-__noinline int dp_parts_send(struct __sk_buff *skb)
+__noinline int dp_parts_send(struct __sk_buff *skb, struct dp_work *w)
 {
 	__u32 off = dp_outer_bytes(skb), bytes = skb->len - off;
-	struct dp_work *w = dp_work_get();
 	struct dp_part_head h = {.gre_be = bpf_htonl(DP_PART_GRE),
 				 .id = bpf_get_prandom_u32(),
 				 .id2 = (__u16)bpf_get_prandom_u32(),
@@ -149,9 +148,8 @@ static __always_inline int dp_segments_shrink(struct __sk_buff *skb, __u32 exces
 /* Reduces a merged UDP packet to one datagram. The original sends a clone through this hook for each datagram but the last, which
  * overwrites dp_work.pkt with the same values. 0, or it has failed. */
 /* Work: reads pkt; changes part. */
-__noinline int dp_datagrams_separate(struct __sk_buff *skb, __u32 is_clone)
+__noinline int dp_datagrams_separate(struct __sk_buff *skb, struct dp_work *w, __u32 is_clone)
 {
-	struct dp_work *w = dp_work_get();
 	__be16 old_be, new_be;
 	__u32 l4_off, bytes;
 
@@ -181,22 +179,24 @@ __noinline int dp_datagrams_separate(struct __sk_buff *skb, __u32 is_clone)
 				   BPF_F_PSEUDO_HDR | sizeof(new_be));
 }
 
-/* Makes the tunnel packet around *p fit the path to the node. 0, or it has failed. */
-static __always_inline int dp_parts_fit(struct __sk_buff *skb, const struct dp_pkt *p,
+/* Makes the tunnel packet around dp_work.pkt fit the path to the node. 0, or it has failed. */
+static __always_inline int dp_parts_fit(struct __sk_buff *skb, struct dp_work *w,
 					const struct dp_host *host, const struct dp_node *node)
 {
+	const struct dp_pkt *p = &w->pkt;
 	__u32 mtu = dp_padded_mtu(host, node), bytes = p->l3_off + dp_segment_bytes(skb, p);
 	__u32 note = DP_NOTE_OF(skb);
 
 	skb->tc_index = 0;
-	if (note != DP_NOTE_OVERSIZED && dp_datagrams_separate(skb, note == DP_NOTE_DATAGRAM))
+	if (note != DP_NOTE_OVERSIZED && dp_datagrams_separate(skb, w, note == DP_NOTE_DATAGRAM))
 		return -1;
 	if (bytes <= mtu || skb->len <= mtu || bytes > DP_PARTS_BYTES)
 		return 0;
 	if (skb->gso_size)
 		return p->l4_proto == IPPROTO_TCP && dp_segments_shrink(skb, bytes - mtu);
-	return (!p->frag && dp_is_tcp_udp(p) && dp_csum_finish(skb, 0, p->l4_off, p->l4_proto)) ||
-	       dp_parts_send(skb);
+	return (!p->frag && dp_is_tcp_udp(p) &&
+		dp_csum_finish(skb, w, 0, p->l4_off, p->l4_proto)) ||
+	       dp_parts_send(skb, w);
 }
 
 #endif

@@ -59,14 +59,13 @@ __noinline int dp_ping_put(struct __sk_buff *skb, __u32 l4_off, __u32 off, __u32
 }
 
 /* Turns dp_work.pkt into a reply, and with it all pings that GRO has merged into the packet. 0, or it has failed. */
-/* Work: reads pkt. */
-__noinline int dp_ping_turn(struct __sk_buff *skb)
+/* Work: reads pkt; changes bytes. */
+__noinline int dp_ping_turn(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	__u32 off, bytes;
 
-	if (!w || dp_swap_addrs(skb, DP_BY_TC, w->pkt.l3_off, w->pkt.family) ||
-	    dp_swap_bytes(skb, DP_BY_TC, w->pkt.l4_off, 2))
+	if (!w || dp_swap_addrs(skb, w, DP_BY_TC, w->pkt.l3_off, w->pkt.family) ||
+	    dp_swap_bytes(skb, w, DP_BY_TC, w->pkt.l4_off, 2))
 		return -1;
 	off = w->pkt.l4_off + sizeof(struct udphdr);
 	bytes = dp_ping_bytes(skb, &w->pkt);
@@ -97,28 +96,29 @@ static __always_inline enum dp_reason dp_ping_admit(void)
 }
 
 /* Answers a bare ping in place. */
-/* Work: reads pkt. */
-__noinline enum dp_end dp_ping_answer(struct __sk_buff *skb, __u32 form)
+/* Work: reads pkt; changes bytes. */
+__noinline enum dp_end dp_ping_answer(struct __sk_buff *skb, struct dp_work *w, __u32 form)
 {
 	struct dp_host *host = dp_host_get();
 	enum dp_reason rc = form == DP_PING_SITE ? DP_R_PING_STRAY : dp_ping_admit();
 
 	if (rc)
 		return DP_OUT(rc, TC_ACT_SHOT);
-	if (!host || dp_ping_turn(skb))
+	if (!host || dp_ping_turn(skb, w))
 		return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
 	return DP_OUT(DP_R_PING_ANSWERED, dp_send_mesh(host));
 }
 
 /* Addresses a tunnelled ping back to where it came from, with a new key and sequence word. 0, or the reason to drop it. */
-static __always_inline enum dp_reason dp_ping_reflect(struct __sk_buff *skb, __u32 l3_off,
-						      __u32 inner_off, __u32 key, __u32 seq)
+static __always_inline enum dp_reason dp_ping_reflect(struct __sk_buff *skb, struct dp_work *w,
+						      __u32 l3_off, __u32 key, __u32 seq)
 {
 	__be32 words_be[] = {bpf_htonl(key), bpf_htonl(seq)};
 	enum dp_reason rc = dp_ping_admit();
 
-	if (!rc && (dp_swap_addrs(skb, DP_BY_TC, l3_off, dp_skb_family(skb)) ||
-		    dp_store(skb, inner_off - sizeof(words_be), words_be, sizeof(words_be))))
+	if (!rc &&
+	    (dp_swap_addrs(skb, w, DP_BY_TC, l3_off, dp_skb_family(skb)) ||
+	     dp_store(skb, w->tunnel.inner_off - sizeof(words_be), words_be, sizeof(words_be))))
 		return DP_R_REDIRECT_FAILED;
 	return rc;
 }
@@ -133,10 +133,9 @@ static __always_inline int dp_is_tunnel_ping(struct __sk_buff *skb, const struct
 
 /* Sends such a ping back, or hands this node's own ping to edged as a reply. */
 /* Work: reads path, tunnel; changes bytes, embed, pkt. */
-__noinline enum dp_end dp_ping_in(struct __sk_buff *skb)
+__noinline enum dp_end dp_ping_in(struct __sk_buff *skb, struct dp_work *w)
 {
 	struct dp_host *host = dp_host_get();
-	struct dp_work *w = dp_work_get();
 	struct dp_node *peer = w ? dp_node_get(w->tunnel.from_idx) : 0;
 	struct dp_transit_peer *marks = w ? dp_transit_peer(w->tunnel.from_idx) : 0;
 	__u32 form = w ? dp_ping_form(skb, &w->pkt) : DP_PING_NONE;
@@ -149,15 +148,14 @@ __noinline enum dp_end dp_ping_in(struct __sk_buff *skb)
 			return DP_OUT(DP_R_PING_STRAY, TC_ACT_SHOT);
 		if (form == DP_PING_TUNNEL)
 			marks->tunnel.passed |= ~w->tunnel.seq | DP_LANE_REPORT;
-		if (dp_tunnel_strip(skb) || dp_ping_turn(skb))
+		if (dp_tunnel_strip(skb, w) || dp_ping_turn(skb, w))
 			return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 		return DP_OUT(DP_R_PING_RETURNED, TC_ACT_OK);
 	}
 	/* The peer's path MTU includes this node's mesh MTU. */
 	if (form == DP_PING_SITE || skb->len - w->path.l2 > host->mesh_mtu)
 		return DP_OUT(DP_R_PING_STRAY, TC_ACT_SHOT);
-	rc = dp_ping_reflect(skb, w->path.l2, w->tunnel.inner_off, DP_GRE_KEY_PING_BACK,
-			     ~marks->heard);
+	rc = dp_ping_reflect(skb, w, w->path.l2, DP_GRE_KEY_PING_BACK, ~marks->heard);
 	if (!rc && w->path.relay_idx &&
 	    dp_bypass_out(skb, w->tunnel.from_idx, w->path.relay_idx, 1))
 		rc = DP_R_ENCAP_FAILED;
@@ -189,7 +187,7 @@ static __always_inline enum dp_step dp_ping_out_site(struct __sk_buff *skb, stru
 		__builtin_memset(macs, 0xff, ETH_ALEN);
 	}
 	l2->ping_port_be = w->pkt.sport_be;
-	rc = dp_encap(skb, DP_BARE);
+	rc = dp_encap(skb, w, DP_BARE);
 	return rc ? DP_STOP(rc, TC_ACT_SHOT)
 		  : DP_STOP(DP_R_PING_SENT, dp_send_frame(skb, dp_mesh_l2, macs, site->ifindex));
 }
@@ -210,7 +208,7 @@ __noinline enum dp_step dp_ping_out(struct __sk_buff *skb)
 	if (!node_idx)
 		return form != DP_PING_TUNNEL ? DP_STOP(DP_R_PING_STRAY, TC_ACT_SHOT) : DP_GO;
 	if (form == DP_PING_XLAT || form == DP_PING_XLAT_AGREED)
-		return dp_xlat_offer(skb, *node_idx, form == DP_PING_XLAT_AGREED);
+		return dp_xlat_offer(skb, w, *node_idx, form == DP_PING_XLAT_AGREED);
 	w->wrap = (struct dp_wrap){.node_idx = *node_idx,
 				   .key = DP_GRE_KEY_PING,
 				   .seq = DP_GRE_SEQ_UNMERGED,
@@ -223,7 +221,7 @@ __noinline enum dp_step dp_ping_out(struct __sk_buff *skb)
 	    bpf_skb_load_bytes(skb, w->pkt.l4_off + sizeof(struct udphdr) + sizeof(struct dp_ping),
 			       &relay_idx, sizeof(relay_idx)))
 		return DP_STOP(DP_R_PING_STRAY, TC_ACT_SHOT);
-	rc = dp_encap(skb, DP_BARE);
+	rc = dp_encap(skb, w, DP_BARE);
 	if (!rc && relay_idx && dp_bypass_out(skb, *node_idx, relay_idx, 1))
 		rc = DP_R_PING_STRAY;
 	return rc ? DP_STOP(rc, TC_ACT_SHOT) : DP_STOP(DP_R_PING_SENT, dp_send_mesh(host));

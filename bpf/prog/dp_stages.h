@@ -24,15 +24,15 @@ static __always_inline enum dp_end dp_request_deliver(struct __sk_buff *skb, str
 
 	if (mtu && w->pkt.is_df)
 		return dp_refuse(skb, mtu);
-	if (w->path.is_mesh && dp_tunnel_strip(skb))
+	if (w->path.is_mesh && dp_tunnel_strip(skb, w))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	/* A caller's packet can also come back from a search. */
 	if (is_caller || (dp_second_marks(w) && dp_caller_find(w->pkt.src)))
-		out = dp_own_deliver(skb);
+		out = dp_own_deliver(skb, w);
 	else
-		out = dp_deliver(skb);
+		out = dp_deliver(skb, w);
 	if (mtu && DP_OUT_ACTION(out) == TC_ACT_REDIRECT &&
-	    DP_OUT_ACTION(dp_split(skb, w->route.ifindex, mtu)) == TC_ACT_SHOT)
+	    DP_OUT_ACTION(dp_split(skb, w, w->route.ifindex, mtu)) == TC_ACT_SHOT)
 		return DP_OUT(DP_R_TOO_BIG, TC_ACT_SHOT);
 	return out;
 }
@@ -50,7 +50,8 @@ static __always_inline enum dp_end dp_request_stage(struct __sk_buff *skb, struc
 	if (found == DP_IS_FULL)
 		return dp_refuse(skb, 0);
 	if (found == DP_IS_ORPHAN)
-		return is_caller ? DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT) : dp_edge_orphan_end(skb);
+		return is_caller ? DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT)
+				 : dp_edge_orphan_end(skb, w);
 	return found == DP_GO ? dp_request_deliver(skb, w, is_caller) : dp_end_of(found);
 }
 
@@ -68,9 +69,9 @@ static __always_inline int dp_is_for_uplink(struct __sk_buff *skb)
 }
 
 /* A guest's packet to a VIP may answer a probe, or call the shared address. */
-static __always_inline enum dp_end dp_guest_calls(struct __sk_buff *skb)
+static __always_inline enum dp_end dp_guest_calls(struct __sk_buff *skb, struct dp_work *w)
 {
-	enum dp_step out = dp_probe_answer(skb);
+	enum dp_step out = dp_probe_answer(skb, w);
 
 	if (out != DP_IS_PASS)
 		return dp_end_of(out);
@@ -78,7 +79,7 @@ static __always_inline enum dp_end dp_guest_calls(struct __sk_buff *skb)
 		      dp_is_for_uplink(skb) ? TC_ACT_UNSPEC : dp_hairpin_take(skb, DP_ETH_BYTES));
 }
 
-static __always_inline enum dp_end dp_reply_stage(struct __sk_buff *skb, const struct dp_work *w)
+static __always_inline enum dp_end dp_reply_stage(struct __sk_buff *skb, struct dp_work *w)
 {
 	__u32 hook = w->path.hook;
 	enum dp_step alias;
@@ -93,7 +94,7 @@ static __always_inline enum dp_end dp_reply_stage(struct __sk_buff *skb, const s
 		return dp_reply(skb, hook);
 	if (alias != DP_IS_PASS)
 		return dp_end_of(alias);
-	return hook == DP_REPLY_BRIDGE ? dp_guest_calls(skb) : DP_NEXT(DP_STAGE_CALLER);
+	return hook == DP_REPLY_BRIDGE ? dp_guest_calls(skb, w) : DP_NEXT(DP_STAGE_CALLER);
 }
 
 static __always_inline enum dp_end dp_caller_stage(struct __sk_buff *skb, struct dp_work *w)
@@ -114,17 +115,17 @@ static __always_inline int dp_direct_stage(struct __sk_buff *skb)
 	__u32 *mark, is_guest;
 	struct dp_local *l;
 
-	if (!w || !self || dp_parse_skb(skb, w->path.l2, skb->protocol) ||
+	if (!w || !self || dp_parse_skb(skb, w, w->path.l2, skb->protocol) ||
 	    !dp_is_tcp_udp(&w->pkt) || w->pkt.frag == DP_FRAG_LATER)
 		return TC_ACT_UNSPEC;
 	mark = dp_array_at(&dp_bport, dp_bport_at(w->pkt.l4_proto, w->pkt.dport_be));
 	is_guest = w->path.hook == DP_REPLY_BRIDGE;
-	if (!mark || !(is_guest ? dp_guest_is_asked(skb, *mark) : dp_host_is_asked(*mark)))
+	if (!mark || !(is_guest ? dp_guest_is_asked(skb, *mark) : dp_host_is_asked(w, *mark)))
 		return TC_ACT_UNSPEC;
 	l = dp_local_get(w->hop.slot);
 	if (l && dp_direct_note(w, self, l, mark)) {
 		dp_nat_set(w, DP_DESTINATION, w->pkt.dst, w->hop.cport_be, w->pkt.dport_be);
-		(void)dp_nat(skb); /* fails for want of memory: the sender tries again */
+		(void)dp_nat(skb, w); /* fails for want of memory: the sender tries again */
 	}
 	if (is_guest)
 		skb->tc_index = DP_NOTE_SEEN;

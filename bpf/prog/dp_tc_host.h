@@ -54,7 +54,7 @@ static __always_inline enum dp_end dp_eth_out_run(struct __sk_buff *skb, __u32 h
 {
 	struct dp_work *w = dp_work_get();
 
-	if (!w || !dp_skb_is_ip(skb) || dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol))
+	if (!w || !dp_skb_is_ip(skb) || dp_parse_skb(skb, w, DP_ETH_BYTES, skb->protocol))
 		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
 	return dp_egress(skb, w, DP_ETH_BYTES, hook);
 }

@@ -51,7 +51,7 @@ static __always_inline enum dp_step dp_mesh_reply_check(struct __sk_buff *skb, s
 		return dp_frag_edge_out();
 	if (dp_is_icmp(&w->pkt))
 		return w->pkt.frag ? DP_STOP(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT)
-				   : dp_icmp_edge_out(skb);
+				   : dp_icmp_edge_out(skb, w);
 	w->choice.svc_idx = dp_svc_at(w->pkt.src, w->pkt.l4_proto, w->pkt.sport_be);
 	if (!w->choice.svc_idx &&
 	    !dp_port_admits(dp_port_word(w->pkt.src, w->pkt.l4_proto, w->pkt.sport_be),
@@ -66,7 +66,6 @@ __noinline enum dp_end dp_mesh_to_client(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
-	__u32 reason;
 	enum dp_step out;
 
 	if (!w || !host || !host->uplink_ifindex)
@@ -75,12 +74,11 @@ __noinline enum dp_end dp_mesh_to_client(struct __sk_buff *skb)
 	if (out != DP_GO)
 		return dp_end_of(out);
 	dp_stat_reply_from(dp_transit_get(), w->tunnel.from_idx, w->tunnel.key, dp_packets(skb));
-	if (dp_tunnel_strip(skb))
+	if (dp_tunnel_strip(skb, w))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	skb->mark = 0;
-	reason = dp_is_icmp(&w->pkt) ? DP_R_ICMP_OUT : dp_frag_reason(&w->pkt, DP_R_REPLY_OUT);
 	if (dp_caller_find(w->pkt.dst))
-		return dp_own_in(skb, reason);
+		return dp_own_in(skb, dp_out_reason(&w->pkt, DP_R_REPLY_OUT));
 	if (dp_enframe(skb, w))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_route_find(skb, w, host, w->pkt.src, w->pkt.sport_be, w->pkt.dst, w->pkt.dport_be,
@@ -88,11 +86,11 @@ __noinline enum dp_end dp_mesh_to_client(struct __sk_buff *skb)
 	if (!w->route.exceeded_mtu) {
 		if (w->choice.svc_idx)
 			dp_transit_redirect(dp_transit_get(), skb, w->choice.svc_idx, w->pkt.dst);
-		return DP_OUT(reason, dp_route_send(w));
+		return DP_OUT(dp_out_reason(&w->pkt, DP_R_REPLY_OUT), dp_route_send(w));
 	}
 	if (!w->pkt.is_df)
-		return dp_split(skb, w->route.ifindex, w->route.exceeded_mtu);
-	return dp_reply_too_big(skb);
+		return dp_split(skb, w, w->route.ifindex, w->route.exceeded_mtu);
+	return dp_reply_too_big(skb, w);
 }
 
 /* We are the worker: a client's packet from an edge. */
@@ -113,7 +111,7 @@ static __always_inline enum dp_end dp_mesh_inner(struct __sk_buff *skb, struct d
 	enum dp_reason rc = is_restored ? 0 : dp_tunnel_read(skb);
 
 	if (!rc)
-		rc = dp_parse_skb(skb, w->tunnel.inner_off, w->tunnel.inner_proto_be);
+		rc = dp_parse_skb(skb, w, w->tunnel.inner_off, w->tunnel.inner_proto_be);
 	if (!rc && !is_restored && dp_ecn_mark(skb, dp_mesh_l2, w->tunnel.inner_off))
 		rc = DP_R_ENCAP_FAILED;
 	if (rc)
@@ -121,7 +119,7 @@ static __always_inline enum dp_end dp_mesh_inner(struct __sk_buff *skb, struct d
 	if (!dp_is_tcp_udp(&w->pkt) && !dp_is_icmp(&w->pkt) && w->pkt.frag != DP_FRAG_LATER)
 		return DP_OUT(DP_R_PROTO_UNSUPPORTED, TC_ACT_SHOT);
 	if (dp_is_tunnel_ping(skb, w))
-		return dp_ping_in(skb);
+		return dp_ping_in(skb, w);
 	dp_transit_heard(w->tunnel.from_idx, w->tunnel.key, dp_segment_bytes(skb, &w->pkt));
 	if (dp_is_probe(w))
 		return dp_probe_in(skb, w);
@@ -134,7 +132,7 @@ static __always_inline enum dp_end dp_mesh_in_run(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
-	enum dp_step out = skb->protocol == bpf_htons(ETH_P_IPV6) ? dp_xlat_in(skb) : DP_IS_PASS;
+	enum dp_step out = skb->protocol == bpf_htons(ETH_P_IPV6) ? dp_xlat_in(skb, w) : DP_IS_PASS;
 	__u32 form, is_restored = out == DP_GO;
 	enum dp_reason rc;
 
@@ -149,7 +147,7 @@ static __always_inline enum dp_end dp_mesh_in_run(struct __sk_buff *skb)
 		return dp_mesh_inner(skb, w, 1);
 	if (!dp_skb_is_ip(skb))
 		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
-	rc = dp_parse_skb(skb, dp_mesh_l2, skb->protocol);
+	rc = dp_parse_skb(skb, w, dp_mesh_l2, skb->protocol);
 	if (dp_is_from_token(&w->pkt, host) && (rc || !dp_is_join_request(skb, &w->pkt, host)))
 		return DP_OUT(DP_R_JOIN_ONLY, TC_ACT_SHOT);
 	if (rc)
@@ -160,7 +158,7 @@ static __always_inline enum dp_end dp_mesh_in_run(struct __sk_buff *skb)
 		return dp_mesh_l2 ? DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC) : dp_mesh_relay(skb);
 	form = dp_ping_form(skb, &w->pkt);
 	if (form != DP_PING_NONE)
-		return dp_ping_answer(skb, form);
+		return dp_ping_answer(skb, w, form);
 	if (w->pkt.l4_proto != IPPROTO_GRE)
 		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
 	out = dp_mesh_l2 ? DP_GO : dp_bypass_in(skb);
@@ -194,15 +192,15 @@ __noinline __u32 dp_tunnel_to(struct __sk_buff *skb)
 }
 
 /* Parses a translated packet, or the packet inside GRE, into dp_work.pkt. Returns its token, or -1. */
-static __always_inline int dp_tunnel_parse(struct __sk_buff *skb)
+static __always_inline int dp_tunnel_parse(struct __sk_buff *skb, struct dp_work *w)
 {
 	int token = dp_xlat_token(skb);
 	struct dp_tunnel t;
 
 	if (token >= 0)
-		return dp_parse_skb(skb, 0, skb->protocol) ? -1 : token;
+		return dp_parse_skb(skb, w, 0, skb->protocol) ? -1 : token;
 	if (!dp_gre_load(skb, dp_outer_bytes(skb), &t) ||
-	    dp_parse_skb(skb, t.inner_off, t.inner_proto_be))
+	    dp_parse_skb(skb, w, t.inner_off, t.inner_proto_be))
 		return -1;
 	return (int)DP_GRE_KEY_TOKEN(t.key);
 }
@@ -210,7 +208,7 @@ static __always_inline int dp_tunnel_parse(struct __sk_buff *skb)
 /* A packet of these programs enters WireGuard. The peer's kernel takes all its checksums for verified, and would merge a damaged
  * segment into a packet with a new checksum. So whatever came from another machine is verified here, unless the card or GRO has. */
 /* Work: changes bytes, part, pkt. */
-__noinline enum dp_end dp_tunnel_out(struct __sk_buff *skb)
+__noinline enum dp_end dp_tunnel_out(struct __sk_buff *skb, struct dp_work *w)
 {
 	const enum dp_end sent = DP_OUT(DP_R_MESH_OUT_MARKED, TC_ACT_UNSPEC);
 	__u32 is_big = DP_NOTE_OF(skb) >= DP_NOTE_OVERSIZED && DP_NOTE_OF(skb) <= DP_NOTE_DATAGRAM;
@@ -218,13 +216,11 @@ __noinline enum dp_end dp_tunnel_out(struct __sk_buff *skb)
 			    bpf_csum_level(skb, BPF_CSUM_LEVEL_QUERY) >= 0;
 	struct dp_host *host;
 	struct dp_node *node;
-	struct dp_work *w;
 	int token;
 
 	if (is_verified && !is_big)
 		return sent;
-	token = dp_tunnel_parse(skb);
-	w = dp_work_get();
+	token = dp_tunnel_parse(skb, w);
 	if (!w || token < 0)
 		return sent;
 	if (!is_verified && dp_csum_is_wrong(skb, &w->pkt)) {
@@ -240,7 +236,7 @@ __noinline enum dp_end dp_tunnel_out(struct __sk_buff *skb)
 	}
 	host = dp_host_get();
 	node = is_big ? dp_node_get(dp_tunnel_to(skb)) : 0;
-	if (host && node && dp_parts_fit(skb, &w->pkt, host, node))
+	if (host && node && dp_parts_fit(skb, w, host, node))
 		return DP_OUT(DP_R_TOO_BIG, TC_ACT_SHOT);
 	return sent;
 }
@@ -261,9 +257,9 @@ __noinline int dp_tunnel_is_own(struct __sk_buff *skb)
 }
 
 /* The last step of a marked packet, so that its parts and clones take the relay too. */
-static __always_inline enum dp_end dp_tunnel_leave(struct __sk_buff *skb)
+static __always_inline enum dp_end dp_tunnel_leave(struct __sk_buff *skb, struct dp_work *w)
 {
-	enum dp_end end = dp_tunnel_out(skb);
+	enum dp_end end = dp_tunnel_out(skb, w);
 	struct dp_ctl *ctl = dp_ctl_get();
 	__u32 node_idx, relay_idx;
 
@@ -285,10 +281,10 @@ static __always_inline enum dp_end dp_mesh_out_run(struct __sk_buff *skb)
 
 	if (host && host->gre_mark && skb->mark == host->gre_mark)
 		return dp_mesh_l2 ? DP_OUT(DP_R_MESH_OUT_MARKED, TC_ACT_UNSPEC)
-				  : dp_tunnel_leave(skb);
+				  : dp_tunnel_leave(skb, w);
 	if (dp_xlat_token(skb) >= 0)
 		return DP_OUT(DP_R_GRE_UNMARKED, TC_ACT_SHOT);
-	if (!w || !dp_skb_is_ip(skb) || dp_parse_skb(skb, dp_mesh_l2, skb->protocol))
+	if (!w || !dp_skb_is_ip(skb) || dp_parse_skb(skb, w, dp_mesh_l2, skb->protocol))
 		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
 	/* This program also runs on the machine's other tunnels. A test run has the index of lo. */
 	is_mesh =

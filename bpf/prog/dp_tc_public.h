@@ -91,8 +91,8 @@ static __always_inline enum dp_end dp_pub_remote(struct __sk_buff *skb, struct d
 	dp_wrap_choice(skb, w, DP_ETH_BYTES);
 	mtu = dp_pub_refusal(skb, w, host, svc);
 	if (mtu)
-		return dp_too_big(skb, mtu);
-	return dp_tunnel_send(skb, dp_frag_reason(&w->pkt, DP_R_FORWARDED));
+		return dp_too_big(skb, w, mtu);
+	return dp_tunnel_send(skb, w, dp_frag_reason(&w->pkt, DP_R_FORWARDED));
 }
 
 /* Does the IPv4 destination alone show that the packet is for no VIP? Most such packets are WireGuard's. */
@@ -119,7 +119,7 @@ __noinline enum dp_end dp_pub_in_told(struct __sk_buff *skb, enum dp_step out,
 	if (!w || !told)
 		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
 	w->choice = *told;
-	rc = dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol);
+	rc = dp_parse_skb(skb, w, DP_ETH_BYTES, skb->protocol);
 	if (out == DP_GO) {
 		out = dp_edge(skb, w, rc, DP_BY_TC, 0, 1);
 		if (out == DP_IS_PASS)
@@ -135,7 +135,7 @@ __noinline enum dp_end dp_pub_in_told(struct __sk_buff *skb, enum dp_step out,
 	} else if (rc) {
 		return DP_OUT(rc, TC_ACT_SHOT);
 	}
-	if (out == DP_IS_ROW && dp_owner_is_suspect(&w->choice) && dp_edge_searches_first())
+	if (out == DP_IS_ROW && dp_owner_is_suspect(&w->choice) && dp_edge_searches_first(w))
 		dp_choose_self(&w->choice);
 	node = dp_node_get(DP_BE_NODE(w->choice.backend_word));
 	if (!node)

@@ -35,12 +35,11 @@ static __always_inline enum dp_step dp_site_ping_in(struct __sk_buff *skb, struc
 	    (w->tunnel.seq != seq || skb->pkt_type != PACKET_HOST))
 		return DP_STOP(DP_R_PING_STRAY, TC_ACT_SHOT);
 	if (w->tunnel.key == DP_GRE_KEY_PING) {
-		rc = dp_ping_reflect(skb, DP_ETH_BYTES, w->tunnel.inner_off, DP_GRE_KEY_PING_BACK,
-				     w->tunnel.seq);
+		rc = dp_ping_reflect(skb, w, DP_ETH_BYTES, DP_GRE_KEY_PING_BACK, w->tunnel.seq);
 	} else if (!l2->ping_port_be || w->pkt.sport_be != l2->ping_port_be) {
 		rc = DP_R_PING_STRAY; /* it would reach another socket than the prober's */
 	} else if (w->tunnel.seq != seq) {
-		rc = dp_ping_reflect(skb, DP_ETH_BYTES, w->tunnel.inner_off, DP_GRE_KEY_PING, seq);
+		rc = dp_ping_reflect(skb, w, DP_ETH_BYTES, DP_GRE_KEY_PING, seq);
 	} else {
 		__builtin_memcpy(l2->dst, macs, ETH_ALEN);
 		__builtin_memcpy(l2->src, site->mac, ETH_ALEN);
@@ -56,22 +55,21 @@ static __always_inline enum dp_step dp_site_ping_in(struct __sk_buff *skb, struc
 }
 
 /* The same for any tunnel packet. DP_IS_PASS: it is no ping. */
-/* Work: changes pkt, tunnel. */
-__noinline enum dp_step dp_site_ping(struct __sk_buff *skb)
+/* Work: changes bytes, pkt, tunnel. */
+__noinline enum dp_step dp_site_ping(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	enum dp_reason rc;
 
 	if (!w || dp_tunnel_read(skb))
 		return DP_IS_PASS;
-	rc = dp_parse_skb(skb, w->tunnel.inner_off, w->tunnel.inner_proto_be);
+	rc = dp_parse_skb(skb, w, w->tunnel.inner_off, w->tunnel.inner_proto_be);
 	if (rc)
 		return DP_STOP(rc, TC_ACT_SHOT);
 	return dp_is_tunnel_ping(skb, w) ? dp_site_ping_in(skb, w) : DP_IS_PASS;
 }
 
 /* Ingress of any Ethernet interface. TC_ACT_UNSPEC: the packet is not a site's. */
-/* Work: changes pkt, tunnel. */
+/* Work: changes bytes, pkt, tunnel. */
 __noinline int dp_site_in(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();
@@ -82,14 +80,14 @@ __noinline int dp_site_in(struct __sk_buff *skb)
 
 	if (!host || !site || skb->ifindex != site->ifindex || skb->pkt_type > PACKET_BROADCAST)
 		return TC_ACT_UNSPEC;
-	if (!w || !dp_skb_is_ip(skb) || dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol) ||
+	if (!w || !dp_skb_is_ip(skb) || dp_parse_skb(skb, w, DP_ETH_BYTES, skb->protocol) ||
 	    w->pkt.l4_proto != IPPROTO_GRE || !dp_is_mesh_addr(host, w->pkt.dst) ||
 	    !dp_gre_load(skb, w->pkt.l4_off, &w->tunnel))
 		return TC_ACT_UNSPEC;
 	/* Native XDP has renewed the lease already, unless the packet has a sequence word. */
 	if (w->tunnel.seq || !(host->flags & DP_HOST_FABRIC))
 		node_idx = dp_known_get(w->pkt.src);
-	step = w->tunnel.seq ? dp_site_ping(skb) : DP_IS_PASS;
+	step = w->tunnel.seq ? dp_site_ping(skb, w) : DP_IS_PASS;
 	if (step == DP_GO)
 		return (int)bpf_redirect(host->mesh_ifindex, BPF_F_INGRESS);
 	if (step != DP_IS_PASS) {

@@ -166,7 +166,7 @@ static __always_inline __u32 dp_trace_edge(struct xdp_md *ctx, struct dp_trace *
 	/* The connection id may name a backend that was not chosen. */
 	w->choice.backend_idx = 0;
 	if (t->svc_flags & DP_SVC_QUIC)
-		dp_quic_xdp(ctx);
+		dp_quic_xdp(ctx, w);
 	t->quic_idx = w->choice.backend_idx;
 	if (out == DP_IS_BACKEND)
 		t->steps |= DP_TRACE_BY_ID;

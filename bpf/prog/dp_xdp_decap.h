@@ -88,9 +88,8 @@ static __always_inline int dp_fabric_strip(struct xdp_md *ctx, const struct dp_w
 
 /* Worker: the bare packet and a verdict go to TC, which has the flow table and rewrites. */
 /* Work: reads tunnel. */
-__noinline enum dp_step dp_fabric_in(struct xdp_md *ctx)
+__noinline enum dp_step dp_fabric_in(struct xdp_md *ctx, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	struct dp_verdict *v;
 	struct ethhdr eth;
 
@@ -109,9 +108,8 @@ __noinline enum dp_step dp_fabric_in(struct xdp_md *ctx)
 /* Edge: a worker's reply, straight out of the uplink. DP_GO where that can't be done here: the reply of no service, a
  * machine that doesn't forward on the mesh interface (the kernel tells programs no next hop then), a neighbour unknown. */
 /* Work: reads pkt, tunnel. */
-__noinline enum dp_step dp_fabric_reply(struct xdp_md *ctx)
+__noinline enum dp_step dp_fabric_reply(struct xdp_md *ctx, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
 	struct bpf_fib_lookup fib;
 	struct ethhdr eth;
@@ -152,9 +150,9 @@ static __always_inline enum dp_end dp_xdp_mesh_run(struct xdp_md *ctx)
 	if (dp_fabric_read(ctx, w, host)) {
 		dp_transit_heard(w->tunnel.from_idx, w->tunnel.key, w->pkt.l3_bytes);
 		if (dp_mesh_l2 && !DP_GRE_KEY_FLAGS(w->tunnel.key))
-			out = dp_fabric_in(ctx);
+			out = dp_fabric_in(ctx, w);
 		else if (DP_GRE_KEY_FLAGS(w->tunnel.key) == DP_GRE_F_REPLY)
-			out = dp_fabric_reply(ctx);
+			out = dp_fabric_reply(ctx, w);
 	}
 	return out == DP_GO ? DP_OUT(DP_R_XDP_PASS, XDP_PASS) : dp_end_of(out);
 }

@@ -103,19 +103,17 @@ static __always_inline int dp_xlat_is_whole(const struct __sk_buff *skb,
 /* Ingress of the mesh device. DP_IS_PASS: the packet is not translated. DP_GO: it is restored, and dp_work.tunnel describes it.
  * Otherwise how the program ends. */
 /* Work: changes tunnel. */
-__noinline enum dp_step dp_xlat_in(struct __sk_buff *skb)
+__noinline enum dp_step dp_xlat_in(struct __sk_buff *skb, struct dp_work *w)
 {
 	struct dp_xlat_header h;
 	struct dp_host *host;
 	struct dp_node *from;
-	struct dp_work *w;
 	__u32 from_idx, flags;
 	enum dp_reason rc;
 
 	if (!dp_xlat_read(skb, &h))
 		return DP_IS_PASS;
 	host = dp_host_get();
-	w = dp_work_get();
 	from_idx = dp_xlat_node(h.src.head_be);
 	from = dp_node_get(from_idx);
 	if (!host || !w || !from || !dp_xlat_is_whole(skb, &h))

@@ -114,9 +114,8 @@ __noinline int dp_alias_choose(struct __sk_buff *skb, __u32 is_hairpin)
 
 /* Replaces the client's address and port by an alias, in the packet and in dp_work. 0, or the reason to drop. */
 /* Work: changes alias, embed, hop, nat, pkt. */
-__noinline enum dp_reason dp_alias_put(struct __sk_buff *skb, __u32 is_hairpin)
+__noinline enum dp_reason dp_alias_put(struct __sk_buff *skb, struct dp_work *w, __u32 is_hairpin)
 {
-	struct dp_work *w = dp_work_get();
 	int rc;
 
 	if (!w || dp_alias_choose(skb, is_hairpin))
@@ -127,7 +126,7 @@ __noinline enum dp_reason dp_alias_put(struct __sk_buff *skb, __u32 is_hairpin)
 	} else {
 		dp_embed_turn(&w->embed);
 		dp_nat_set(w, DP_SOURCE, w->nat.addr, w->embed.sport_be, w->hop.cport_be);
-		rc = dp_icmp_nat(skb) || dp_embed_tc(skb, 1);
+		rc = dp_icmp_nat(skb, w) || dp_embed_tc(skb, w, 1);
 		dp_addr_copy(w->pkt.src, w->nat.addr);
 	}
 	return rc ? DP_R_ENCAP_FAILED : 0;
@@ -149,7 +148,7 @@ static __always_inline void dp_alias_key_of(const struct dp_pkt *p, __u32 is_lat
 static __always_inline enum dp_step dp_alias_error(struct __sk_buff *skb, struct dp_work *w)
 {
 	dp_nat_set(w, DP_DESTINATION, w->alias.addr, w->alias.port_be, w->embed.sport_be);
-	if (dp_icmp_nat(skb))
+	if (dp_icmp_nat(skb, w))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_addr_copy(w->pkt.dst, w->nat.addr);
 	return DP_GO;
@@ -167,7 +166,7 @@ __noinline enum dp_step dp_alias_back(struct __sk_buff *skb, __u32 is_hairpin)
 
 	if (!w || !dp_vip_find(w->pkt.dst))
 		return DP_IS_PASS;
-	if (is_error ? dp_embed_tc(skb, 1) || !dp_addr_same(w->embed.dst, w->pkt.dst)
+	if (is_error ? dp_embed_tc(skb, w, 1) || !dp_addr_same(w->embed.dst, w->pkt.dst)
 		     : !dp_is_tcp_udp(&w->pkt) && w->pkt.frag != DP_FRAG_LATER)
 		return DP_IS_PASS;
 	dp_alias_key_of(is_error ? &w->embed : &w->pkt, w->pkt.frag == DP_FRAG_LATER, is_hairpin,

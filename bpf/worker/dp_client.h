@@ -125,9 +125,8 @@ static __always_inline struct dp_client *dp_client_find(struct dp_flow_rev_key *
 
 /* Records that the client of the flow (rev_key, rev) has sent from its port. Only a client that `is_answered` gets a new entry. */
 /* Work: reads rev; changes rev_key. */
-__noinline int dp_client_note(__u32 is_answered)
+__noinline int dp_client_note(struct dp_work *w, __u32 is_answered)
 {
-	struct dp_work *w = dp_work_get();
 	struct dp_client *c = w ? dp_client_find(&w->rev_key, is_answered) : 0;
 	__u32 now_s = dp_now_s();
 	__u64 *ports, bit;

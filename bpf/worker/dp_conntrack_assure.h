@@ -102,10 +102,8 @@ static __always_inline void dp_flow_orphan(struct dp_flow_rev *r)
 
 /* Once a second of the flow dp_work.rev_key, and when its state changes. Its entries may move. */
 /* Work: reads rev_key; changes affinity, affinity_key, count_key, fwd, fwd_key, rev. */
-__noinline int dp_flow_tick(__u32 slot, __u32 state, __u32 is_assured)
+__noinline int dp_flow_tick(struct dp_work *w, __u32 slot, __u32 state, __u32 is_assured)
 {
-	struct dp_work *w = dp_work_get();
-
 	if (!w || (state & DP_FLOW_DIRECT))
 		return 0;
 	dp_limit_follow(slot, state, is_assured);
@@ -155,7 +153,7 @@ __noinline enum dp_step dp_flow_prove(struct __sk_buff *skb)
 		if (r->state & DP_FLOW_DIRECT)
 			return DP_GO;
 		if (r->proof)
-			dp_transit_offered(l->svc_idx, w->tunnel.edge_idx, 0);
+			dp_transit_offered(w, l->svc_idx, w->tunnel.edge_idx, 0);
 		else
 			dp_outcome_progress_in(w, DP_PROGRESS_TCP | DP_PROGRESS_ASKED);
 		return DP_GO;
@@ -167,14 +165,14 @@ __noinline enum dp_step dp_flow_prove(struct __sk_buff *skb)
 			return DP_GO;
 		if (dp_flow_proof(ack_be, 0) != r->proof)
 			return DP_IS_ORPHAN;
-		dp_return_confirmed(l->svc_idx, r->state);
+		dp_return_confirmed(w, l->svc_idx, r->state);
 	}
 	out = dp_has_limit(l) ? dp_limit_confirm(skb) : DP_GO;
 	if (out != DP_GO)
 		return out;
 	w->rev = *r;
 	if (w->pkt.l4_proto == IPPROTO_TCP && !(r->state & DP_FLOW_DIRECT)) {
-		dp_outcome_confirmed();
+		dp_outcome_confirmed(w);
 		w->rev.state |= dp_socket_first_look(skb, w, l, r);
 	}
 	(void)dp_flow_assure(w); /* after a failure, the next packet tries again */

@@ -281,9 +281,9 @@ static __always_inline enum dp_reason dp_flow_new(struct dp_work *w)
 		return rc;
 	dp_bport_note(&w->pkt, l, &w->hop);
 	if (!dp_is_midstream(&w->pkt) && !(w->rev.state & DP_FLOW_ANSWERED))
-		dp_outcome_begun();
+		dp_outcome_begun(w);
 	if (w->pkt.l4_proto != IPPROTO_TCP) {
-		(void)dp_client_note(0);
+		(void)dp_client_note(w, 0);
 		(void)dp_slot_has_changed(w->hop.slot, 0);
 	}
 	if (dp_svc_is_loose(l->svc_idx))

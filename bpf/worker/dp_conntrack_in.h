@@ -58,9 +58,8 @@ static __always_inline int dp_flow_may_adopt(const struct dp_work *w)
 /* Decides where a packet without an entry goes. DP_GO: its flow begins on the backend in hop.slot;
  * DP_IS_HOP; DP_IS_ORPHAN: no backend takes it; or the end. */
 /* Work: reads fwd_key, pkt; changes affinity_key, choice, fwd, hop, search, tunnel, wrap. */
-__noinline enum dp_step dp_flow_place(__u32 is_searched)
+__noinline enum dp_step dp_flow_place(struct dp_work *w, __u32 is_searched)
 {
-	struct dp_work *w = dp_work_get();
 	__u32 is_client_here, away_idx, where = 0;
 	enum dp_reason rc;
 	enum dp_step out;
@@ -108,10 +107,10 @@ static __always_inline enum dp_step dp_flow_begin(struct __sk_buff *skb, struct 
 	/* Answers to it would be taken for a client's packets. */
 	if (dp_is_from_vip(&w->pkt))
 		return DP_STOP(DP_R_SOURCE_IS_VIP, TC_ACT_SHOT);
-	out = dp_is_handover(w) ? DP_GO : dp_flow_place(is_searched);
+	out = dp_is_handover(w) ? DP_GO : dp_flow_place(w, is_searched);
 	if (out == DP_GO &&
 	    (dp_is_handover(w) || (dp_has_limit(dp_local_get(w->hop.slot)) &&
-				   !dp_is_midstream(&w->pkt) && !dp_limit_spares(skb))))
+				   !dp_is_midstream(&w->pkt) && !dp_limit_spares(skb, w))))
 		out = dp_handover();
 	if (out != DP_GO)
 		return out;
@@ -150,7 +149,7 @@ static __noinline void dp_flow_forget(struct dp_work *w, const struct dp_flow_fw
 	w->rev = *r;
 	if (!(r->state & DP_FLOW_CLAIMED) ||
 	    !l->live) /* or its next datagram claims the flow again */
-		(void)dp_client_note(1);
+		(void)dp_client_note(w, 1);
 	dp_rev_drop(&w->rev_key);
 }
 
@@ -198,11 +197,10 @@ static __always_inline int dp_flow_is_superseded(const struct dp_work *w, const 
 
 /* Has the flow ended, so that dp_work.pkt belongs to another one? */
 /* Work: reads hop, pkt, tunnel. */
-__noinline int dp_flow_is_over(const struct dp_flow_fwd *f, const struct dp_flow_rev *r,
-			       __u32 is_assured)
+__noinline int dp_flow_is_over(struct dp_work *w, const struct dp_flow_fwd *f,
+			       const struct dp_flow_rev *r, __u32 is_assured)
 {
 	struct dp_local *l = f ? dp_local_get(f->slot) : 0;
-	struct dp_work *w = dp_work_get();
 
 	if (!w || !l || !r)
 		return 1;
@@ -247,7 +245,7 @@ __noinline enum dp_step dp_flow_update(struct __sk_buff *skb, struct dp_flow_fwd
 	enum dp_step out;
 
 	r = w && l ? dp_rev_of(w, l, f, is_assured) : 0;
-	if (!r || dp_flow_is_over(f, r, is_assured))
+	if (!r || dp_flow_is_over(w, f, r, is_assured))
 		return DP_IS_STALE;
 	out = w->pkt.l4_proto == IPPROTO_TCP ? DP_GO : dp_flow_resume(skb, w, l, f, is_assured);
 	if (out != DP_GO)
@@ -257,7 +255,7 @@ __noinline enum dp_step dp_flow_update(struct __sk_buff *skb, struct dp_flow_fwd
 		dp_request_follow(w, r);
 	state = dp_flow_hear(w, f, r);
 	if (!is_current)
-		(void)dp_flow_tick(w->hop.slot, state, is_assured);
+		(void)dp_flow_tick(w, w->hop.slot, state, is_assured);
 	if (is_assured)
 		return DP_GO;
 	/* A client that has given up resets the repeated SYN-ACK, which says nothing about the way of the first one. */

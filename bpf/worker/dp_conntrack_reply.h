@@ -79,13 +79,13 @@ static __always_inline __u32 dp_flow_answer(struct __sk_buff *skb, struct dp_wor
 					    __u32 lateness)
 {
 	if (dp_flow_is_first_answer(&w->pkt, r))
-		dp_outcome_answered(lateness);
+		dp_outcome_answered(w, lateness);
 	if (!dp_is_syn(&w->pkt))
 		return 0;
 	if (!(r->state & DP_FLOW_DIRECT)) {
 		if (!r->proof)
-			dp_transit_offered(l->svc_idx, w->back.edge_idx, 1);
-		w->back.way = dp_return_choose(l->svc_idx, r->state);
+			dp_transit_offered(w, l->svc_idx, w->back.edge_idx, 1);
+		w->back.way = dp_return_choose(w, l->svc_idx, r->state);
 	}
 	dp_flow_ask_proof(skb, &w->pkt, r);
 	return w->back.way;
@@ -114,9 +114,9 @@ static __always_inline void dp_reply_update(struct __sk_buff *skb, struct dp_wor
 	if (state != was)
 		dp_flow_tell(w, !is_assured && w->pkt.l4_proto == IPPROTO_UDP);
 	if (state != was && w->pkt.l4_proto != IPPROTO_TCP && !(state & DP_FLOW_DIRECT))
-		(void)dp_client_note(1);
+		(void)dp_client_note(w, 1);
 	if (silent_s || (state != was && w->pkt.l4_proto == IPPROTO_TCP))
-		(void)dp_flow_tick(w->rev.slot, state, is_assured);
+		(void)dp_flow_tick(w, w->rev.slot, state, is_assured);
 	if (is_assured || (state & DP_FLOW_CLOSING) || !dp_flow_goes_on(&w->pkt, l, was, silent_s))
 		return;
 	/* A direct connection under its client's own port needs no entry to be answered right. */
@@ -179,7 +179,7 @@ __noinline int dp_flow_back(struct __sk_buff *skb, __u32 is_bridge)
 		if (!r)
 			dp_container_share_key(&w->rev_key);
 	}
-	if (!r && dp_is_syn(&w->pkt) && dp_evicted_slot(1, is_bridge) >= 0)
+	if (!r && dp_is_syn(&w->pkt) && dp_evicted_slot(w, 1, is_bridge) >= 0)
 		return DP_BACK_ORPHAN;
 	if (!r && (w->pkt.l4_proto == IPPROTO_TCP ||
 		   (!is_bridge && !dp_bport_is(w->pkt.l4_proto, w->pkt.sport_be))))

@@ -55,15 +55,14 @@ static __always_inline int dp_client_is_mesh(const struct dp_work *w)
 /* Into the interface on which the reverse path filter expects this client. If dp_uplink lacks that
  * interface, the packet stays where it is. */
 /* Work: reads path; changes route. */
-__noinline enum dp_end dp_deliver_reverse(struct __sk_buff *skb, __u32 reason)
+__noinline enum dp_end dp_deliver_reverse(struct __sk_buff *skb, struct dp_work *w, __u32 reason)
 {
-	struct dp_work *w = dp_work_get();
 	struct dp_uplink *up;
 	__u32 ifindex;
 
 	if (!w)
 		return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
-	ifindex = dp_route_reverse(skb, w->path.l2);
+	ifindex = dp_route_reverse(skb, w, w->path.l2);
 	up = bpf_map_lookup_elem(&dp_uplink, &ifindex);
 	if (!up || (ifindex == skb->ifindex && !w->path.is_mesh))
 		return DP_OUT(reason, TC_ACT_OK);
@@ -75,14 +74,14 @@ __noinline enum dp_end dp_deliver_reverse(struct __sk_buff *skb, __u32 reason)
 	return DP_OUT(reason, bpf_redirect(ifindex, BPF_F_INGRESS));
 }
 
-static __always_inline enum dp_end dp_deliver_host(struct __sk_buff *skb, const struct dp_work *w,
+static __always_inline enum dp_end dp_deliver_host(struct __sk_buff *skb, struct dp_work *w,
 						   const struct dp_host *host)
 {
 	__u32 ifindex = w->pkt.family == 4 ? host->deliver_ifindex4 : host->deliver_ifindex6;
 	__u32 reason = dp_deliver_reason(w, DP_R_DELIVERED_HOST);
 
 	if (w->pkt.family == 4 && (host->flags & DP_HOST_REVERSE_PATH))
-		return dp_deliver_reverse(skb, reason);
+		return dp_deliver_reverse(skb, w, reason);
 	if (!w->path.is_mesh || !ifindex || ifindex == host->mesh_ifindex || dp_client_is_mesh(w))
 		return DP_OUT(reason, TC_ACT_OK);
 	/* As if it had come in on the uplink: reverse path filters and firewalls expect clients there. */
@@ -99,10 +98,10 @@ static __always_inline int dp_deliver_rewrite(struct __sk_buff *skb, struct dp_w
 
 	if (dp_is_icmp(&w->pkt) && !w->pkt.frag) { /* it quotes a reply */
 		dp_nat_set(w, DP_DESTINATION, w->nat.addr, w->hop.bport_be, w->hop.cport_be);
-		return dp_icmp_nat(skb);
+		return dp_icmp_nat(skb, w);
 	}
 	dp_nat_set(w, DP_DESTINATION, w->nat.addr, w->hop.cport_be, w->hop.bport_be);
-	if (dp_nat(skb))
+	if (dp_nat(skb, w))
 		return -1;
 	/* Without a tunnel they leave by the uplink, which may take less than a container's own interface. */
 	return dp_clamp_syn(skb, &w->pkt,
@@ -118,7 +117,7 @@ static __always_inline enum dp_end dp_deliver_origin(struct __sk_buff *skb, stru
 {
 	struct bpf_fib_lookup *fib = &w->route.fib;
 
-	if (!dp_origin_get() || dp_deliver_rewrite(skb, w, host))
+	if (!dp_origin_get(w) || dp_deliver_rewrite(skb, w, host))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_tag_for(skb, l);
 	if (!l->ifindex)
@@ -133,10 +132,9 @@ static __always_inline enum dp_end dp_deliver_origin(struct __sk_buff *skb, stru
 
 /* Rewrites VIP:port to the backend's (dp_work.hop) and sends the packet there. Offsets in dp_work.pkt are those of now. */
 /* Work: reads path, tunnel; changes alias, embed, hop, nat, pkt, route. */
-__noinline enum dp_end dp_deliver(struct __sk_buff *skb)
+__noinline enum dp_end dp_deliver(struct __sk_buff *skb, struct dp_work *w)
 {
 	struct dp_host *host = dp_host_get();
-	struct dp_work *w = dp_work_get();
 	struct dp_local *l = w ? dp_local_get(w->hop.slot) : 0;
 
 	if (!l || !host)
@@ -145,7 +143,7 @@ __noinline enum dp_end dp_deliver(struct __sk_buff *skb)
 		return dp_deliver_origin(skb, w, l, host);
 	if (!dp_local_is_family(l, w->pkt.family))
 		return DP_OUT(DP_R_FAMILY_MISMATCH, TC_ACT_SHOT);
-	if (dp_addr_same(dp_request_of(w)->src, l->addr) && dp_alias_put(skb, 0))
+	if (dp_addr_same(dp_request_of(w)->src, l->addr) && dp_alias_put(skb, w, 0))
 		return DP_OUT(DP_R_FLOW_PORT_CLASH, TC_ACT_SHOT);
 	dp_addr_copy(w->nat.addr, l->addr);
 	if (dp_deliver_rewrite(skb, w, host))
@@ -189,7 +187,7 @@ static __always_inline enum dp_step dp_deliver_where(struct __sk_buff *skb, stru
 	rc = dp_second_edge(w);
 	if (rc < 0 || (rc && dp_search_told()))
 		return DP_STOP(DP_R_REPLY_NO_EDGE, TC_ACT_SHOT);
-	out = dp_has_outbound() ? dp_outbound_in(skb) : DP_IS_PASS;
+	out = dp_has_outbound() ? dp_outbound_in(skb, w) : DP_IS_PASS;
 	if (out != DP_IS_PASS)
 		return out == DP_GO && w->pkt.frag ? dp_frag_worker_in() : out;
 	if (w->pkt.frag == DP_FRAG_LATER) {
@@ -204,7 +202,7 @@ static __always_inline enum dp_step dp_deliver_where(struct __sk_buff *skb, stru
 			out = noted == DP_GO ? out : noted;
 		}
 	}
-	return out == DP_IS_HOP ? dp_stop(dp_second_send(skb)) : out;
+	return out == DP_IS_HOP ? dp_stop(dp_second_send(skb, w)) : out;
 }
 
 #endif

@@ -99,7 +99,7 @@ static __always_inline int dp_direct_note(struct dp_work *w, const struct dp_sel
 /* Is dp_work.pkt a SYN whose answer would be dropped without a flow (dp_evicted.h)? If so, hop.slot names the backend. */
 static __always_inline int dp_direct_is_flooded(struct dp_work *w, __u32 is_guest)
 {
-	int slot = dp_is_syn(&w->pkt) ? dp_evicted_slot(0, is_guest) : -1;
+	int slot = dp_is_syn(&w->pkt) ? dp_evicted_slot(w, 0, is_guest) : -1;
 
 	w->hop.slot = slot;
 	return slot >= 0;
@@ -108,9 +108,8 @@ static __always_inline int dp_direct_is_flooded(struct dp_work *w, __u32 is_gues
 /* Does a client send dp_work.pkt to this machine's backend with that entry of dp_bport? If so, hop.slot names the backend.
  * A packet from a VIP is a local caller's (dp_own.h). */
 /* Work: reads pkt; changes hop. */
-__noinline int dp_host_is_asked(__u32 mark)
+__noinline int dp_host_is_asked(struct dp_work *w, __u32 mark)
 {
-	struct dp_work *w = dp_work_get();
 	struct dp_local *l;
 
 	if (!w)
@@ -190,14 +189,12 @@ static __always_inline int dp_leave_ingress(struct __sk_buff *skb, __u32 hook, _
 
 /* An answer from the machine's own address (dp_work.back): its client's own port again. How the program ends. */
 /* Work: reads back, pkt; changes nat. */
-__noinline enum dp_end dp_direct_back(struct __sk_buff *skb)
+__noinline enum dp_end dp_direct_back(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
-
 	if (!w || w->back.cport_be == w->pkt.dport_be)
 		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
 	dp_nat_set(w, DP_SOURCE, w->pkt.src, w->pkt.sport_be, w->back.cport_be);
-	if (dp_nat(skb))
+	if (dp_nat(skb, w))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	skb->tc_index = DP_NOTE_BACK; /* behind a guest's port comes the bridge */
 	return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);

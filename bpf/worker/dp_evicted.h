@@ -39,10 +39,9 @@ __noinline int dp_evicted_note(__u32 slot, __u32 port_be)
 
 /* Returns the slot of such a listener if dp_work.pkt goes to it or, with is_reply, comes from it. Otherwise returns -1. */
 /* Work: reads pkt. */
-__noinline int dp_evicted_slot(__u32 is_reply, __u32 is_guest)
+__noinline int dp_evicted_slot(struct dp_work *w, __u32 is_reply, __u32 is_guest)
 {
 	struct dp_flow_rev_key key __attribute__((aligned(8)));
-	struct dp_work *w = dp_work_get();
 	struct dp_client *c;
 	struct dp_local *l;
 

@@ -26,7 +26,7 @@ struct dp_handover_walk {
 static __always_inline enum dp_limit_answer dp_handover_ask(struct dp_work *w)
 {
 	enum dp_limit_answer answer =
-		dp_limit_ask(w->hop.slot, w->offer.progress & DP_OFFER_INSISTENT);
+		dp_limit_ask(w, w->hop.slot, w->offer.progress & DP_OFFER_INSISTENT);
 
 	if (answer == DP_ALL_RESERVED)
 		w->offer.progress |= DP_OFFER_RESERVED;
@@ -91,9 +91,8 @@ static __always_inline int dp_handover_find(struct dp_work *w, const int is_loca
 
 /* Fills in dp_work.offer. A repeated packet, or with hash=source the same client, tries the siblings in the same order. */
 /* Work: reads pkt, tunnel; changes choice, offer. */
-__noinline int dp_handover_prepare(void)
+__noinline int dp_handover_prepare(struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	struct dp_workers *workers;
 	__u32 port;
 
@@ -148,7 +147,7 @@ __noinline enum dp_step dp_handover(void)
 
 	if (!w)
 		return DP_IS_FULL;
-	dp_handover_prepare();
+	dp_handover_prepare(w);
 	/* A client of hash=source must not reach a second backend. */
 	if (dp_affinity_where() == DP_AFFINITY_HERE) {
 		answer = dp_handover_ask(w);

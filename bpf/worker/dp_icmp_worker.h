@@ -91,7 +91,7 @@ __noinline enum dp_step dp_icmp_worker_in(struct __sk_buff *skb)
 	struct dp_flow_fwd *f;
 	struct dp_local *l;
 
-	if (!w || dp_embed_tc(skb, 1) || !dp_addr_same(w->embed.dst, w->pkt.dst))
+	if (!w || dp_embed_tc(skb, w, 1) || !dp_addr_same(w->embed.dst, w->pkt.dst))
 		return DP_STOP(DP_R_ICMP_UNKNOWN, TC_ACT_SHOT);
 	dp_fwd_key(&w->embed, &w->fwd_key);
 	f = dp_fwd_find(&w->fwd_key, 0);
@@ -124,7 +124,7 @@ static __always_inline struct dp_flow_rev *dp_embed_back(struct dp_work *w, __u3
 static __always_inline enum dp_step dp_icmp_to_vip(struct __sk_buff *skb, struct dp_work *w)
 {
 	dp_nat_set(w, DP_SOURCE, w->back.vip, w->back.cport_be, w->back.vport_be);
-	return dp_icmp_nat(skb) ? DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT) : DP_GO;
+	return dp_icmp_nat(skb, w) ? DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT) : DP_GO;
 }
 
 /* A backend, this machine or a router behind it -> client: rewritten, with dp_work.back filled in (DP_GO: encapsulate it);
@@ -135,7 +135,7 @@ __noinline enum dp_step dp_icmp_worker_out(struct __sk_buff *skb)
 	struct dp_work *w = dp_work_get();
 	struct dp_flow_rev *r = 0;
 
-	if (!w || dp_embed_tc(skb, 0) || !dp_addr_same(w->embed.src, w->pkt.dst))
+	if (!w || dp_embed_tc(skb, w, 0) || !dp_addr_same(w->embed.src, w->pkt.dst))
 		return DP_IS_PASS;
 	/* Of this machine about a container, too: its key has the address. */
 	if (w->path.hook != DP_REPLY_BRIDGE)
@@ -146,7 +146,7 @@ __noinline enum dp_step dp_icmp_worker_out(struct __sk_buff *skb)
 	if (!r || (r->state & DP_FLOW_DIRECT) || dp_leaves_from_vip(skb, &w->pkt))
 		return DP_IS_PASS;
 	dp_back_set(w, r);
-	dp_signal_icmp(skb);
+	dp_signal_icmp(skb, w);
 	return dp_icmp_to_vip(skb, w);
 }
 

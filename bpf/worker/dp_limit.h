@@ -183,10 +183,9 @@ __noinline int dp_limit_reserve(__u32 slot, int change)
 
 /* May dp_work.pkt begin a flow on this backend? If so, a SYN has reserved a place, unless it `is_insistent`. */
 /* Work: reads choice, pkt; changes count_key, rev_key. */
-__noinline enum dp_limit_answer dp_limit_ask(__u32 slot, __u32 is_insistent)
+__noinline enum dp_limit_answer dp_limit_ask(struct dp_work *w, __u32 slot, __u32 is_insistent)
 {
 	struct dp_local *l = dp_local_get(slot);
-	struct dp_work *w = dp_work_get();
 	__u32 token;
 	int reserved;
 
@@ -224,9 +223,8 @@ static __always_inline enum dp_step dp_limit_refuse(__u32 slot, enum dp_limit_an
 /* Does dp_work.pkt continue a QUIC connection? A packet with a short header cannot begin one. Its client may have a new address
  * or port, and only the backend in hop.slot can serve it, so no limit refuses it. */
 /* Work: reads hop, pkt. */
-__noinline int dp_limit_spares(struct __sk_buff *skb)
+__noinline int dp_limit_spares(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	struct dp_local *l = w ? dp_local_get(w->hop.slot) : 0;
 	struct dp_svc *svc = l ? dp_svc_get(l->svc_idx) : 0;
 	__u8 head[DP_QUIC_SHORT_MIN_BYTES];
@@ -251,7 +249,7 @@ __noinline enum dp_step dp_limit_confirm(struct __sk_buff *skb)
 	if (!l)
 		return DP_GO;
 	dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
-	answer = dp_limit_take(w->hop.slot, dp_limit_spares(skb));
+	answer = dp_limit_take(w->hop.slot, dp_limit_spares(skb, w));
 	if (w->pkt.l4_proto != IPPROTO_TCP)
 		return answer ? DP_IS_STALE : DP_GO;
 	dp_limit_reserve(w->hop.slot, -1);

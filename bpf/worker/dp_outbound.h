@@ -141,7 +141,7 @@ static __always_inline enum dp_reason dp_outbound_begin(struct __sk_buff *skb, s
 	}
 	if (!dp_sender_way(w, s))
 		return DP_R_OUTBOUND_NO_EDGE;
-	if (dp_outbound_search(skb, s->block_lo, dp_syn_clock(skb)))
+	if (dp_outbound_search(skb, s->block_lo, dp_syn_clock(skb, w)))
 		return 0;
 	s->is_exhausted = 1;
 	return DP_R_OUTBOUND_NO_PORT;
@@ -195,7 +195,7 @@ __noinline enum dp_step dp_outbound_find(struct __sk_buff *skb)
 
 	if (!w || w->pkt.frag == DP_FRAG_LATER)
 		return DP_IS_PASS;
-	if (dp_is_icmp(&w->pkt) && !w->pkt.frag && !dp_embed_tc(skb, 0))
+	if (dp_is_icmp(&w->pkt) && !w->pkt.frag && !dp_embed_tc(skb, w, 0))
 		return dp_outbound_error(skb, w);
 	dp_outbound_key(&w->rev_key, &w->pkt, 1);
 	r = dp_rev_find(&w->rev_key, 0);
@@ -227,7 +227,7 @@ static __always_inline enum dp_step dp_outbound_out(struct __sk_buff *skb, struc
 	enum dp_step out = dp_outbound_find(skb);
 
 	if (out == DP_IS_ORPHAN) /* the application can try the other family at once */
-		return dp_stop(dp_reject_tc(skb, DP_R_OUTBOUND_NO_EDGE));
+		return dp_stop(dp_reject_tc(skb, w, DP_R_OUTBOUND_NO_EDGE));
 	if (out != DP_IS_PASS && w->pkt.frag && dp_frag_worker_note(out != DP_GO))
 		return DP_STOP(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
 	return out;

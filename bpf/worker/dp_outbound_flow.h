@@ -71,9 +71,8 @@ __noinline __u32 dp_origin_put(void)
 
 /* Puts the address of dp_work.hop.origin into dp_work.nat. Returns 0 if it is unknown. */
 /* Work: reads hop, pkt; changes nat. */
-__noinline int dp_origin_get(void)
+__noinline int dp_origin_get(struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	struct dp_alias_key key;
 	struct dp_alias *alias;
 
@@ -112,7 +111,7 @@ __noinline enum dp_stand dp_outbound_holder(void)
 	__builtin_memcpy(&w->rev_key, &w->fwd_key, sizeof(w->rev_key));
 	w->rev_key.bport_be = f->port >> 16;
 	w->hop.origin = f->origin;
-	if (!dp_origin_get())
+	if (!dp_origin_get(w))
 		return DP_STAND_NOT;
 	dp_addr_copy(w->rev_key.local, w->nat.addr);
 	r = dp_rev_find(&w->rev_key, &is_assured);
@@ -189,9 +188,8 @@ static __always_inline int dp_block_has(const struct dp_local *l, const void *vi
 /* A server in TIME_WAIT accepts a SYN only with a later timestamp or, without timestamps, a later sequence number (RFC 6191).
  * Returns the upper half of that number, which an outbound flow keeps in dp_flow_rev.proof. Only Linux's order of options is read. */
 /* Work: reads pkt. */
-__noinline __u32 dp_syn_clock(struct __sk_buff *skb)
+__noinline __u32 dp_syn_clock(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	struct {
 		struct tcphdr tcp;
 		__u8 mss_and_sack[6], kind, length;
@@ -275,13 +273,12 @@ __noinline int dp_outbound_search(struct __sk_buff *skb, __u32 block_lo, __u32 c
 
 /* A packet or an ICMP error from an edge. DP_IS_PASS: it is for no block; DP_GO with dp_work.hop filled in; or the end. */
 /* Work: reads pkt, tunnel; changes alias, embed, fwd, fwd_key, hop, nat, rev, rev_key. */
-__noinline enum dp_step dp_outbound_in(struct __sk_buff *skb)
+__noinline enum dp_step dp_outbound_in(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	__u32 is_error = w && dp_is_icmp(&w->pkt);
 
 	if (!w || w->pkt.frag == DP_FRAG_LATER ||
-	    (is_error && (w->pkt.frag || dp_embed_tc(skb, 1))))
+	    (is_error && (w->pkt.frag || dp_embed_tc(skb, w, 1))))
 		return DP_IS_PASS;
 	dp_fwd_key(is_error ? &w->embed : &w->pkt, &w->fwd_key);
 	if (!(dp_port_word(w->pkt.dst, w->fwd_key.l4_proto, w->fwd_key.vport_be) & DP_PORT_BLOCK))

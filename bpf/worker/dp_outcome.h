@@ -292,9 +292,8 @@ static __always_inline __u32 dp_lateness(__s32 silent_s)
 
 /* dp_work.pkt has begun a flow on the backend in dp_work.hop. */
 /* Work: reads hop, pkt, tunnel. */
-__noinline int dp_outcome_begun(void)
+__noinline int dp_outcome_begun(struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	struct dp_pulse *pulse = w ? dp_pulse_get(w->hop.slot) : 0;
 	__u32 now = (__u32)bpf_jiffies64(), now_us;
 	struct dp_stopwatch *watch;
@@ -379,9 +378,8 @@ static __always_inline void dp_request_follow(const struct dp_work *w, struct dp
 
 /* dp_work.pkt is the first answer of the flow in dp_work.back, and is not rewritten yet. */
 /* Work: reads back, pkt. */
-__noinline int dp_outcome_answered(__u32 lateness)
+__noinline int dp_outcome_answered(struct dp_work *w, __u32 lateness)
 {
-	struct dp_work *w = dp_work_get();
 	struct dp_pulse *pulse = w ? dp_pulse_get(w->back.slot) : 0;
 	__u32 progress = DP_PROGRESS_TAKEN | DP_PROGRESS_REPLIED | DP_PROGRESS_SERVED | lateness;
 	struct dp_sample *sample;
@@ -399,9 +397,8 @@ __noinline int dp_outcome_answered(__u32 lateness)
 
 /* dp_work.pkt completes a handshake. A server that speaks first is timed from here. */
 /* Work: reads hop, pkt, tunnel. */
-__noinline int dp_outcome_confirmed(void)
+__noinline int dp_outcome_confirmed(struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	struct dp_pulse *pulse = w ? dp_pulse_get(w->hop.slot) : 0;
 	struct dp_stopwatch *watch;
 

@@ -87,24 +87,23 @@ __noinline enum dp_end dp_own_in(struct __sk_buff *skb, __u32 reason)
 
 /* This machine's own packet, bare, to the backend here that dp_work.hop names. */
 /* Work: reads tunnel; changes alias, embed, hop, nat, path, pkt, route. */
-__noinline enum dp_end dp_own_deliver(struct __sk_buff *skb)
+__noinline enum dp_end dp_own_deliver(struct __sk_buff *skb, struct dp_work *w)
 {
 	struct dp_host *host = dp_host_get();
-	struct dp_work *w = dp_work_get();
 	struct dp_local *l = w ? dp_local_get(w->hop.slot) : 0;
 	enum dp_reason reason;
 	enum dp_end out;
 
 	if (!l || !host)
 		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
-	reason = l->ifindex ? 0 : dp_alias_put(skb, 0);
+	reason = l->ifindex ? 0 : dp_alias_put(skb, w, 0);
 	if (reason)
 		return DP_OUT(reason, TC_ACT_SHOT);
 	w->path.is_mesh = 1; /* whatever it was, it is to be brought to where packets come in */
 	w->path.mss_overhead = 0;
 	if (!w->pkt.frag && !w->hop.reason)
 		w->hop.reason = DP_R_LOCAL_DELIVERED;
-	out = dp_deliver(skb);
+	out = dp_deliver(skb, w);
 	if (DP_OUT_ACTION(out) != TC_ACT_OK)
 		return out;
 	return dp_own_enter(skb, w, host, host->mesh_ifindex, host->uplink_mac, DP_OUT_REASON(out));

@@ -70,7 +70,7 @@ __noinline enum dp_end dp_path_probe_in(struct __sk_buff *skb, __u32 l2)
 	at = w->pkt.l4_off + sizeof(struct udphdr);
 	if (bpf_skb_load_bytes(skb, at, &token, sizeof(token)) ||
 	    dp_decap(skb, at + sizeof(token) - l2, w->pkt.family, w->pkt.family) ||
-	    dp_parse_skb(skb, l2, skb->protocol))
+	    dp_parse_skb(skb, w, l2, skb->protocol))
 		return bad;
 	note.slot = DP_TOKEN_SLOT(token);
 	l = dp_local_get(note.slot);
@@ -126,7 +126,7 @@ __noinline int dp_path_probe_back(struct __sk_buff *skb, __u32 is_bridge)
 		return 0;
 	if (dp_is_tcp_udp(&w->pkt))
 		dp_rev_key_at(&w->pkt, 1, is_bridge, &w->rev_key);
-	else if (!w->pkt.frag && !dp_embed_tc(skb, 0))
+	else if (!w->pkt.frag && !dp_embed_tc(skb, w, 0))
 		dp_rev_key_at(&w->embed, 0, is_bridge, &w->rev_key);
 	else
 		return 0;

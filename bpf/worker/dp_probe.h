@@ -71,7 +71,7 @@ static __always_inline enum dp_end dp_probe_tunnel(struct __sk_buff *skb, struct
 	w->wrap.segment_bytes = dp_segment_bytes(skb, &w->pkt);
 	if (dp_clamp_syn(skb, &w->pkt, dp_padded_mtu(host, node), dp_overhead(host, node->addr, 1)))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	rc = dp_encap(skb, DP_BARE);
+	rc = dp_encap(skb, w, DP_BARE);
 	return rc ? DP_OUT(rc, TC_ACT_SHOT) : DP_OUT(reason, dp_send_mesh(host));
 }
 
@@ -79,9 +79,8 @@ static __always_inline enum dp_end dp_probe_tunnel(struct __sk_buff *skb, struct
 
 /* dp_work.pkt goes from this machine to a VIP. DP_IS_PASS if it is no probe, else how the program ends. */
 /* Work: reads path, pkt, tunnel; changes bytes, wrap. */
-__noinline enum dp_step dp_probe_send(struct __sk_buff *skb)
+__noinline enum dp_step dp_probe_send(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	struct dp_probe *p;
 
 	if (!w || !dp_probe_can_carry(&w->pkt))
@@ -96,15 +95,14 @@ __noinline enum dp_step dp_probe_send(struct __sk_buff *skb)
 
 /* Hands a tunnelled answer to edged's socket, if it comes from the backend that was asked. */
 /* Work: reads path, tunnel; changes embed, pkt. */
-__noinline enum dp_end dp_probe_answered(struct __sk_buff *skb)
+__noinline enum dp_end dp_probe_answered(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	struct dp_probe *p = w ? dp_probe_find(w->pkt.src, w->pkt.sport_be) : 0;
 
 	if (!w || !p || p->node_idx != w->tunnel.from_idx ||
 	    p->token != DP_GRE_KEY_TOKEN(w->tunnel.key))
 		return DP_OUT(DP_R_REPLY_NOT_SERVICE, TC_ACT_SHOT);
-	if (dp_tunnel_strip(skb))
+	if (dp_tunnel_strip(skb, w))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	skb->mark = 0;
 	return dp_own_in(skb, DP_R_REPLY_OUT);
@@ -120,11 +118,10 @@ static __always_inline int dp_prober_same(const struct dp_prober *a, const struc
 
 /* The client port (network order) under which the backend sees the probe dp_work.pkt; 0 if none is free. */
 /* Work: reads hop, pkt, tunnel. */
-__noinline int dp_probe_claim(void)
+__noinline int dp_probe_claim(struct dp_work *w)
 {
 	struct dp_prober now __attribute__((aligned(8))) = {};
 	struct dp_alias_key key __attribute__((aligned(8))) = {};
-	struct dp_work *w = dp_work_get();
 	struct dp_vip *vip = w ? dp_vip_find(w->pkt.dst) : 0;
 	__be16 free_be = 0;
 
@@ -157,10 +154,9 @@ __noinline int dp_probe_claim(void)
 
 /* Delivers a tunnelled probe to the backend that its token names. */
 /* Work: reads tunnel; changes embed, hop, nat, path, pkt, route. */
-__noinline enum dp_end dp_probe_deliver(struct __sk_buff *skb)
+__noinline enum dp_end dp_probe_deliver(struct __sk_buff *skb, struct dp_work *w)
 {
 	struct dp_host *host = dp_host_get();
-	struct dp_work *w = dp_work_get();
 	struct dp_local *l = w ? dp_local_get(DP_TOKEN_SLOT(w->tunnel.key)) : 0;
 
 	if (!w || !host || !l || !dp_slot_serves(l, DP_TOKEN_USE(w->tunnel.key)))
@@ -169,10 +165,10 @@ __noinline enum dp_end dp_probe_deliver(struct __sk_buff *skb)
 		return DP_OUT(DP_R_FAMILY_MISMATCH, TC_ACT_SHOT);
 	w->hop.reason = 0;
 	w->hop.bport_be = bpf_htons((__u16)w->tunnel.seq);
-	w->hop.cport_be = (__be16)dp_probe_claim();
+	w->hop.cport_be = (__be16)dp_probe_claim(w);
 	if (!w->hop.cport_be)
 		return DP_OUT(DP_R_FLOW_PORT_CLASH, TC_ACT_SHOT);
-	if (dp_tunnel_strip(skb) ||
+	if (dp_tunnel_strip(skb, w) ||
 	    dp_nat_and_update(skb, w, DP_SOURCE, w->pkt.dst, w->hop.cport_be, w->pkt.dport_be))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	w->path.mss_overhead = 0; /* the peer has clamped the SYN for the tunnel */
@@ -195,9 +191,8 @@ static __always_inline struct dp_prober *dp_prober_of(const struct dp_pkt *p)
 
 /* dp_work.pkt leaves a socket or a container of this machine. DP_IS_PASS if it answers no probe, else how the program ends. */
 /* Work: reads path, tunnel; changes bytes, nat, pkt, wrap. */
-__noinline enum dp_step dp_probe_answer(struct __sk_buff *skb)
+__noinline enum dp_step dp_probe_answer(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	struct dp_prober *to;
 
 	if (!w || !dp_probe_can_carry(&w->pkt) || !dp_vip_find(w->pkt.dst))
@@ -208,16 +203,17 @@ __noinline enum dp_step dp_probe_answer(struct __sk_buff *skb)
 	if (dp_nat_and_update(skb, w, DP_SOURCE, w->pkt.dst, to->vport_be, to->port_be))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_nat_set(w, DP_DESTINATION, to->addr, w->pkt.sport_be, w->pkt.dport_be);
-	if (dp_nat(skb))
+	if (dp_nat(skb, w))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	w->wrap.node_idx = to->node_idx;
 	return dp_stop(dp_probe_tunnel(skb, w, to->token, 0, DP_R_REPLY_ENCAP));
 }
 
 /* A packet from the mesh for which dp_is_probe() holds. An answer names no port. */
-static __always_inline enum dp_end dp_probe_in(struct __sk_buff *skb, const struct dp_work *w)
+static __always_inline enum dp_end dp_probe_in(struct __sk_buff *skb, struct dp_work *w)
 {
-	return w->tunnel.seq == DP_PROBE_WORD(0) ? dp_probe_answered(skb) : dp_probe_deliver(skb);
+	return w->tunnel.seq == DP_PROBE_WORD(0) ? dp_probe_answered(skb, w)
+						 : dp_probe_deliver(skb, w);
 }
 
 #endif

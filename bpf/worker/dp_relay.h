@@ -262,9 +262,8 @@ static __always_inline int dp_hop_is_alike(const struct dp_work *w)
 
 /* The hop itself: out of one tunnel (or from the public interface) into the next. How the program ends. */
 /* Work: reads hop, path, tunnel; changes bytes, embed, pkt, wrap. */
-__noinline enum dp_end dp_second_send(struct __sk_buff *skb)
+__noinline enum dp_end dp_second_send(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	enum dp_reason rc;
 
 	if (!w)
@@ -274,14 +273,14 @@ __noinline enum dp_end dp_second_send(struct __sk_buff *skb)
 	if (!w->path.is_mesh && dp_unpad(skb, &w->pkt))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	if (dp_hop_is_alike(w))
-		rc = dp_encap(skb, DP_WRAPPED);
-	else if (dp_tunnel_strip(skb))
+		rc = dp_encap(skb, w, DP_WRAPPED);
+	else if (dp_tunnel_strip(skb, w))
 		rc = DP_R_ENCAP_FAILED;
 	else
-		rc = dp_encap(skb, w->tunnel.outer_family ? DP_STRIPPED : DP_BARE);
+		rc = dp_encap(skb, w, w->tunnel.outer_family ? DP_STRIPPED : DP_BARE);
 	if (rc)
 		return DP_OUT(rc, TC_ACT_SHOT);
-	return DP_OUT(w->hop.reason, dp_send_wrapped(skb));
+	return DP_OUT(w->hop.reason, dp_send_wrapped(skb, w));
 }
 
 #endif

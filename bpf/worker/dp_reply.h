@@ -42,7 +42,7 @@ static __always_inline enum dp_end dp_reply_mesh(struct __sk_buff *skb, struct d
 	w->wrap.seq = is_unmerged ? DP_GRE_SEQ_UNMERGED : 0;
 	w->wrap.l2 = w->path.l2;
 	w->wrap.segment_bytes = segment_bytes;
-	return dp_tunnel_send(skb, reason);
+	return dp_tunnel_send(skb, w, reason);
 }
 
 /* Puts the VIP back, except where that has been done (ICMP). */
@@ -52,7 +52,7 @@ static __always_inline int dp_reply_rewrite(struct __sk_buff *skb, struct dp_wor
 	if (dp_is_icmp(&w->pkt))
 		return 0;
 	dp_nat_set(w, DP_SOURCE, w->back.vip, w->back.vport_be, w->back.cport_be);
-	if (dp_nat(skb))
+	if (dp_nat(skb, w))
 		return -1;
 	return overhead ? dp_clamp_syn(skb, &w->pkt,
 				       dp_padded_mtu(host, dp_node_get(w->back.edge_idx)), overhead)
@@ -74,9 +74,9 @@ static __always_inline int dp_reply_route(struct __sk_buff *skb, struct dp_work 
 }
 
 /* Tells the backend that its reply exceeds dp_work.route.exceeded_mtu. */
-static __always_inline enum dp_end dp_reply_refuse(struct __sk_buff *skb, const struct dp_work *w)
+static __always_inline enum dp_end dp_reply_refuse(struct __sk_buff *skb, struct dp_work *w)
 {
-	if (!w->path.l2 || dp_reply_error_make(skb))
+	if (!w->path.l2 || dp_reply_error_make(skb, w))
 		return DP_OUT(DP_R_REPLY_TOO_BIG, TC_ACT_SHOT);
 	return DP_OUT(DP_R_REPLY_TOO_BIG, dp_send_back(skb));
 }
@@ -121,7 +121,7 @@ static __always_inline enum dp_end dp_reply_local(struct __sk_buff *skb, struct 
 	if (w->path.hook == DP_REPLY_MESH && dp_put_eth(skb, w->path.l2, w->pkt.family, 0))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	if (w->route.exceeded_mtu)
-		return dp_split(skb, w->route.ifindex, w->route.exceeded_mtu);
+		return dp_split(skb, w, w->route.ifindex, w->route.exceeded_mtu);
 	return DP_OUT(reason, dp_route_send(w));
 }
 
@@ -144,7 +144,7 @@ static __always_inline int dp_reply_is_refused(struct __sk_buff *skb, const stru
 
 /* Does the service want this reply to leave from the VIP here (return=direct)? What the host itself has routed into the mesh
  * has no other way out. */
-static __always_inline int dp_reply_is_direct(struct __sk_buff *skb, const struct dp_work *w,
+static __always_inline int dp_reply_is_direct(struct __sk_buff *skb, struct dp_work *w,
 					      const struct dp_host *host)
 {
 	struct dp_local *l;
@@ -155,7 +155,7 @@ static __always_inline int dp_reply_is_direct(struct __sk_buff *skb, const struc
 	l = dp_local_get(w->back.slot);
 	svc = l ? dp_svc_get(l->svc_idx) : 0;
 	return svc && (svc->flags & DP_SVC_DIRECT) && !dp_return_is_by_edge(w, l->svc_idx) &&
-	       (w->path.hook != DP_REPLY_BRIDGE || !dp_return_misses_uplink(skb));
+	       (w->path.hook != DP_REPLY_BRIDGE || !dp_return_misses_uplink(skb, w));
 }
 
 #define DP_EDGE_TRIES 16u /* one of two edges is cut off: one client in 65,536 finds no other */
@@ -185,6 +185,12 @@ static __always_inline struct dp_node *dp_reply_edge(struct dp_work *w, const st
 	return edge;
 }
 
+/* How a reply that leaves for its client is counted. ICMP errors and later fragments have their own reasons. */
+static __always_inline __u32 dp_out_reason(const struct dp_pkt *p, __u32 reason)
+{
+	return dp_is_icmp(p) ? DP_R_ICMP_OUT : dp_frag_reason(p, reason);
+}
+
 /* The way is known (dp_work.back): rewrite and send. */
 /* Work: reads path, tunnel; changes back, bytes, nat, pkt, route, wrap. */
 __noinline enum dp_end dp_reply_send(struct __sk_buff *skb)
@@ -209,9 +215,8 @@ __noinline enum dp_end dp_reply_send(struct __sk_buff *skb)
 				       1); /* clients' packets may bear a sequence word */
 	}
 	if (is_local || dp_reply_is_direct(skb, w, host)) {
-		reason = dp_frag_reason(&w->pkt, is_local ? DP_R_REPLY_LOCAL : DP_R_REPLY_DIRECT);
-		return dp_reply_local(skb, w, host, overhead,
-				      dp_is_icmp(&w->pkt) ? DP_R_ICMP_OUT : reason);
+		reason = dp_out_reason(&w->pkt, is_local ? DP_R_REPLY_LOCAL : DP_R_REPLY_DIRECT);
+		return dp_reply_local(skb, w, host, overhead, reason);
 	}
 	mtu = dp_told_mtu(host, dp_padded_mtu(host, edge), dp_overhead(host, edge->addr, 0));
 	if (dp_reply_is_refused(skb, w, segment_bytes, mtu)) {
@@ -237,12 +242,12 @@ __noinline enum dp_end dp_refuse(struct __sk_buff *skb, __u32 exceeded_mtu)
 
 	if (!w || !host || !dp_answerable(&w->pkt) ||
 	    (w->pkt.l4_proto != IPPROTO_TCP && !dp_rate_take(DP_RATE_FULL, DP_RATE_ECHO_MAX)) ||
-	    dp_tunnel_strip(skb) || dp_enframe(skb, w))
+	    dp_tunnel_strip(skb, w) || dp_enframe(skb, w))
 		return dropped;
 	w->back = (struct dp_back){.edge_idx = w->tunnel.edge_idx};
 	w->route.exceeded_mtu = exceeded_mtu;
-	if ((exceeded_mtu ? dp_reply_error_make(skb) : dp_refusal_make(skb, &w->pkt)) ||
-	    dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol))
+	if ((exceeded_mtu ? dp_reply_error_make(skb, w) : dp_refusal_make(skb, w)) ||
+	    dp_parse_skb(skb, w, DP_ETH_BYTES, skb->protocol))
 		return dropped;
 	if (dp_node_other(w->back.edge_idx))
 		return dp_reply_mesh(skb, w, w->pkt.l3_bytes, DP_MTU_MIN, reason);
@@ -310,9 +315,9 @@ __noinline enum dp_end dp_reply(struct __sk_buff *skb, __u32 hook)
 			return out == DP_GO ? dp_reply_send(skb) : dp_end_of(out);
 	}
 	if (out == DP_IS_PASS)
-		return kind == DP_BACK_DIRECT ? dp_direct_back(skb) : dp_reply_pass(hook);
+		return kind == DP_BACK_DIRECT ? dp_direct_back(skb, w) : dp_reply_pass(hook);
 	if (w->pkt.tcp_flags & DP_TCP_RST)
-		dp_signal_reset(skb);
+		dp_signal_reset(skb, w);
 	if (out == DP_GO && kind == DP_BACK_FLOW)
 		dp_outcome_reply(&w->pkt, w->back.slot);
 	return out == DP_GO ? dp_reply_counted(skb, w) : dp_end_of(out);

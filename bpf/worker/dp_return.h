@@ -13,12 +13,11 @@
 
 /* The way of the SYN-ACK in dp_work.pkt, for dp_work.back.way. `state` is that of its flow. */
 /* Work: reads back. */
-__noinline __u32 dp_return_choose(__u32 svc_idx, __u32 state)
+__noinline __u32 dp_return_choose(struct dp_work *w, __u32 svc_idx, __u32 state)
 {
 	struct dp_transit *t = dp_transit_get();
 	struct dp_svc *svc = dp_svc_get(svc_idx);
 	struct dp_self *self = dp_self_get();
-	struct dp_work *w = dp_work_get();
 	__u32 lane;
 
 	if (!t || !w || !self || !svc || !(svc->flags & DP_SVC_DIRECT) ||
@@ -46,10 +45,9 @@ static __always_inline int dp_return_is_by_edge(const struct dp_work *w, __u32 s
 
 /* A guest's reply has not been routed yet. Do this machine's routes refuse it, or lead it to no uplink, as a VPN's do? */
 /* Work: reads back, pkt; changes route. */
-__noinline int dp_return_misses_uplink(struct __sk_buff *skb)
+__noinline int dp_return_misses_uplink(struct __sk_buff *skb, struct dp_work *w)
 {
 	struct dp_host *host = dp_host_get();
-	struct dp_work *w = dp_work_get();
 	long rc;
 
 	if (!w || !host)
@@ -65,10 +63,9 @@ __noinline int dp_return_misses_uplink(struct __sk_buff *skb)
 
 /* dp_work.pkt completes a handshake. `state` is that of its flow. */
 /* Work: reads pkt, tunnel. */
-__noinline int dp_return_confirmed(__u32 svc_idx, __u32 state)
+__noinline int dp_return_confirmed(struct dp_work *w, __u32 svc_idx, __u32 state)
 {
 	struct dp_transit *t = dp_transit_get();
-	struct dp_work *w = dp_work_get();
 	struct dp_return_marks *marks;
 	__u32 lane;
 
@@ -78,7 +75,7 @@ __noinline int dp_return_confirmed(__u32 svc_idx, __u32 state)
 	/* The client has proved its address, so its lost first SYN-ACK counts like that of a known client. */
 	if ((state & DP_FLOW_SENT_BOTH) == DP_FLOW_SENT_BOTH) {
 		dp_transit_knows(t->proved, w->pkt.src, 1);
-		return dp_transit_offered(svc_idx, w->tunnel.edge_idx, 0);
+		return dp_transit_offered(w, svc_idx, w->tunnel.edge_idx, 0);
 	}
 	marks = &t->return_marks[DP_MASK_OF(lane)];
 	if (state & DP_FLOW_SENT_DIRECT)

@@ -59,9 +59,8 @@ static __always_inline void dp_signal_send(const struct __sk_buff *skb, const st
 
 /* A backend's reset (dp_work.pkt) of the flow in dp_work.back, not rewritten yet: does it say that nobody listens? */
 /* Work: reads back, path, pkt. */
-__noinline int dp_signal_reset(struct __sk_buff *skb)
+__noinline int dp_signal_reset(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	__be32 seq_be = 1;
 
 	if (!w || !(w->pkt.tcp_flags & DP_TCP_ACK))
@@ -93,9 +92,8 @@ static __always_inline __u32 dp_signal_icmp_kind(const struct dp_pkt *p)
 
 /* An ICMP error (dp_work.pkt) about a packet that the flow in dp_work.rev_key and dp_work.back delivered. */
 /* Work: reads back, embed, path, pkt, rev_key. */
-__noinline int dp_signal_icmp(struct __sk_buff *skb)
+__noinline int dp_signal_icmp(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
 	struct dp_local *l;
 	__u32 kind;
 

@@ -228,11 +228,15 @@ static __always_inline void dp_young_write(struct dp_young *s, __u32 at,
 	if (s->tag[at] != tag)
 		*(volatile __u32 *)&s->tag[at] = 0;
 	dp_young_barrier();
-	*(struct dp_young_words *)way->key = *key;
-	if (kind == DP_YOUNG_REV)
-		__builtin_memcpy(way->value, value, sizeof(struct dp_flow_rev));
-	else
-		__builtin_memcpy(way->value, value, sizeof(struct dp_flow_fwd));
+	for (__u32 i = 0; i < sizeof(way->key) / 8; i++)
+		way->key[i] = key->word[i];
+	way->value[0] = value->word[0];
+	way->value[1] = value->word[1];
+	way->value[2] = value->word[2];
+	if (kind == DP_YOUNG_REV) {
+		way->value[3] = value->word[3];
+		way->value[4] = value->word[4];
+	}
 	dp_young_barrier();
 	*(volatile __u32 *)&s->tag[at] = tag;
 }
