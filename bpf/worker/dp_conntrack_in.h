@@ -55,6 +55,13 @@ static __always_inline int dp_flow_may_adopt(const struct dp_work *w)
 	return !dp_is_orphan(w);
 }
 
+/* May a flow that another worker seeks begin beside its client's flows here? Its replies must reach the edge. */
+static __always_inline int dp_flow_may_join(const struct dp_work *w)
+{
+	return !dp_second_is_doubt(w) &&
+	       (!dp_node_other(w->tunnel.edge_idx) || dp_hop_is_open(w->tunnel.edge_idx));
+}
+
 /* Decides where a packet without an entry goes. DP_GO: its flow begins on the backend in hop.slot;
  * DP_IS_HOP; DP_IS_ORPHAN: no backend takes it; or the end. */
 /* Work: reads fwd_key, pkt; changes affinity_key, choice, fwd, hop, search, tunnel, wrap. */
@@ -72,8 +79,7 @@ __noinline enum dp_step dp_flow_place(struct dp_work *w, __u32 is_searched)
 	is_client_here = where == DP_AFFINITY_HERE;
 	away_idx = is_client_here ? 0 : where;
 	if (dp_second_marks(w) == DP_GRE_F_SECOND)
-		return is_client_here && !dp_second_is_doubt(w) ? DP_GO
-								: dp_search_answer(away_idx);
+		return is_client_here && dp_flow_may_join(w) ? DP_GO : dp_search_answer(away_idx);
 	/* A datagram of a known client may still belong to a flow that lives elsewhere. */
 	if (is_client_here && (w->pkt.l4_proto == IPPROTO_TCP || dp_is_orphan(w)))
 		return DP_GO;

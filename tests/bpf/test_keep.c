@@ -269,6 +269,20 @@ static void test_affinity_when_another_worker_asks_then_known_client_is_taken(vo
 	}
 }
 
+static void test_affinity_when_the_edge_is_unreachable_then_new_flows_are_sent_back(void **state)
+{
+	FOR_CELLS(c)
+	{
+		struct bf *b = begin_source(state, c);
+		struct bf_in in = from_edge(c, 50000, SYN);
+
+		(void)establish(b, c, 40000);
+		bf_set_node_state(b, c->edge, DP_NODE_SUSPECT);
+		set_formers(b, c, 0, 0);
+		expect_back(b, c, &in);
+	}
+}
+
 static void test_affinity_when_flow_is_relayed_then_new_ones_follow_it(void **state)
 {
 	FOR_CELLS(c)
@@ -311,6 +325,8 @@ int main(void)
 			test_affinity_when_worker_returns_then_it_asks_the_edge_that_it_suspects),
 		cmocka_unit_test(test_affinity_when_backend_is_on_trial_then_it_binds_no_client),
 		cmocka_unit_test(test_affinity_when_another_worker_asks_then_known_client_is_taken),
+		cmocka_unit_test(
+			test_affinity_when_the_edge_is_unreachable_then_new_flows_are_sent_back),
 		cmocka_unit_test(test_affinity_when_flow_is_relayed_then_new_ones_follow_it),
 	};
 
