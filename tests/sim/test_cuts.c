@@ -318,6 +318,27 @@ static void test_summaries_when_polls_of_single_nodes_are_lost_then_no_region_di
 	sim_seeds(2, run_single_nodes);
 }
 
+static void run_brief_cuts(uint64_t seed)
+{
+	struct trial t;
+
+	begin(&t, seed, 3, true);
+	for (unsigned int step = 0; step < 20; step++) {
+		set_cut(&t, BOTH_WAYS, step % 2 == 0);
+		sim_run(t.s, 1000);
+		if (step < 3 || step >= 12)
+			assert_int_equal(cuts_at(t.s, THIRD), step >= 12);
+	}
+	(void)seconds_until_all_report(t.s, 0);
+	sim_free(t.s);
+}
+
+static void test_summaries_when_brief_cuts_repeat_then_the_path_is_reported(void **state)
+{
+	(void)state;
+	sim_seeds(6, run_brief_cuts);
+}
+
 static void count_among_hearing(struct sim *s, struct sim_node *n, const struct gossip_event *ev,
 				void *arg)
 {
@@ -411,6 +432,7 @@ int main(void)
 		cmocka_unit_test(test_cuts_when_several_meet_then_the_remaining_way_is_found),
 		cmocka_unit_test(
 			test_summaries_when_polls_of_single_nodes_are_lost_then_no_region_dies),
+		cmocka_unit_test(test_summaries_when_brief_cuts_repeat_then_the_path_is_reported),
 		cmocka_unit_test(test_votes_when_a_deaf_region_casts_them_then_direct_contact_wins),
 		cmocka_unit_test(test_votes_when_two_deaf_regions_agree_then_direct_contact_wins),
 		cmocka_unit_test(test_report_when_tunnels_were_silent_briefly_then_none_is_listed),

@@ -57,6 +57,14 @@ static enum gossip_state state_of(const struct agent_region *r, const struct nod
 	return is_down(r, id) ? GOSSIP_SUSPECT : GOSSIP_ALIVE;
 }
 
+bool agent_region_is_bypassed(const struct agent *a, const char *name)
+{
+	for (const struct probed *p = a->view->probed; p; p = p->hh.next)
+		if (p->record.bypass.is_used && !strcmp(p->region, name))
+			return true;
+	return false;
+}
+
 /* ---- into the view */
 
 static void count_entries(const struct agent *a, size_t *nodes, size_t *backends)
@@ -126,12 +134,25 @@ bool agent_region_is_gone(const struct agent *a, const char *name)
 	return false;
 }
 
+static void judge_again(struct agent *a, const char *name)
+{
+	struct gossip_region g;
+
+	for (size_t i = 0; i < gossip_core_region_count(a->core); i++) {
+		gossip_core_region_at(a->core, i, &g);
+		if (!strcmp(g.name, name))
+			agent_regions_region(a, &g);
+	}
+}
+
 void agent_regions_tick(struct agent *a)
 {
 	for (size_t i = 0; a->regions && i < a->regions->count; i++) {
 		struct agent_region *r = a->regions->r[i];
 		bool is_gone = r->is_dead && agent_region_is_gone(a, r->name);
 
+		if (r->is_unheard && !agent_region_is_bypassed(a, r->name))
+			judge_again(a, r->name);
 		if (is_gone != r->is_gone)
 			gossip_core_set_region_gone(a->core, r->name, is_gone);
 		r->is_gone = is_gone;
@@ -325,7 +346,8 @@ void agent_regions_region(struct agent *a, const struct gossip_region *g)
 	if (!r)
 		return;
 	was = *r;
-	r->is_dead = g->is_dead;
+	r->is_unheard = g->is_dead && !was.is_dead && agent_region_is_bypassed(a, r->name);
+	r->is_dead = g->is_dead && !r->is_unheard;
 	r->down_count = g->down_count < GOSSIP_DOWN_MAX ? g->down_count : GOSSIP_DOWN_MAX;
 	memcpy(r->down, g->down, sizeof(r->down));
 	if (was.is_dead != r->is_dead) {

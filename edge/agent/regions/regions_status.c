@@ -37,7 +37,9 @@ static void add_region(const struct agent *a, const struct gossip_region *g, str
 
 	if (g->is_dead && agent_region_is_gone(a, g->name))
 		return;
-	if (g->is_dead)
+	if (g->is_dead && agent_region_is_bypassed(a, g->name))
+		agent_region_cut_problem(l, a->cfg.self.region, g->name);
+	else if (g->is_dead)
 		problem_add(l, PROBLEM_REGION_DEAD, PROBLEM_OF(.item = g->name),
 			    "region %s is dead for %llu s: none of its nodes responds, so its "
 			    "backends are "

@@ -413,7 +413,9 @@ void suspect_tick(struct gossip_core *c)
 			probe_once(c, m);
 		/* Of whom we have the word of others, that may be long out of date. */
 		m = member_next_in(c, GOSSIP_HEADLESS, &c->detector->retry_at[1]);
-		if (m)
+		if (m && m->path.is_silent)
+			probe_burst(c, m);
+		else if (m)
 			probe_once(c, m);
 		c->detector->retry_next_ms =
 			c->now_ms + RETRY_MS + core_random_below(c, RETRY_MS / 4);

@@ -338,8 +338,8 @@ static void probe_due(struct gossip_core *c, struct probe *p)
 	}
 	if (p->stage == 0 && p->m->state == GOSSIP_ALIVE)
 		reach_on_sample(c, p->m, true);
-	/* Headless as we knew it, and its kernel is well. */
-	if (p->m->state == GOSSIP_HEADLESS && p->is_data_acked)
+	/* Headless as we knew it, and its kernel is well. Behind a broken tunnel, only helpers can hear its daemon. */
+	if (p->m->state == GOSSIP_HEADLESS && p->is_data_acked && !p->m->path.is_silent)
 		p->role = PROBE_FREE;
 	else if (p->stage < burst_rounds(c, p))
 		burst_round(c, p);
@@ -531,6 +531,8 @@ static void on_helper_ack(struct gossip_core *c, struct probe *p, const struct m
 		return;
 	}
 	/* It lives; whether it answers us as well is another question. */
+	if (p->m->state == GOSSIP_HEADLESS && p->m->path.is_silent)
+		member_set_state(c, p->m, GOSSIP_ALIVE);
 	p->role = PROBE_LATE;
 	p->is_helped = true;
 	p->next_ms = c->now_ms + HELPED_LIFE_MS + member_rtt_ms(c, p->m) * 3 / 2;

@@ -109,6 +109,7 @@ struct region {
 	/* region_detour.c */
 	uint64_t answered_ms; /* it last answered this node's poll */
 	uint64_t detour_ask_ms, vouched_ms, cut_until_ms;
+	unsigned int detours;	      /* that have followed each other closely */
 	struct gossip_addr bridge;    /* the delegate of a third region that last vouched for it */
 	struct node_id bridge_counts; /* whose state counts there */
 	/* somebody has more */

@@ -13,6 +13,7 @@
 #define ASK_ALL_MS 600 /* without a reply for so long, every third region is asked */
 #define ASK_DEAD_MS 5000
 #define CUT_MS 4000
+#define CUT_DETOURS 3	  /* so many brief cuts in a row are one path that flaps */
 #define CUT_COLD_MS 10000 /* the first tunnel may need a second handshake */
 
 bool region_is_detoured(const struct gossip_core *c, const struct region *r)
@@ -71,6 +72,10 @@ void region_on_detour(struct gossip_core *c, const struct region_slot *from,
 	if (!from || !wire_next_region(&l, &x) || !(r = region_find(c, x.name)))
 		return;
 	if ((msg->flags & WIRE_F_REPLY) && r->detour_ask_ms > r->answered_ms) {
+		if (c->now_ms >= r->vouched_ms + REACH_CUT_HOLD_MS)
+			r->detours = 0;
+		if (r->vouched_ms <= r->answered_ms && ++r->detours >= CUT_DETOURS)
+			r->cut_until_ms = c->now_ms + REACH_CUT_HOLD_MS;
 		r->vouched_ms = c->now_ms;
 		r->bridge = from->m->card.addr;
 		r->bridge_counts = x.speaker;
