@@ -31,7 +31,11 @@ void bypass_step(struct bypass *b, const struct path *tunnel, struct bypass_fact
 		tunnel->is_silent || (fails && tunnel->misses >= BROKEN_MISSES + path_lost(tunnel));
 
 	b->is_for_loss = facts.is_needed && path_is_lossy(tunnel, b->is_for_loss);
-	is_doubted = fails || b->is_for_loss;
+	if (!b->is_used) {
+		b->is_for_size = facts.is_needed && facts.is_narrow && !fails;
+		is_broken |= b->is_for_size;
+	}
+	is_doubted = fails || is_broken || b->is_for_loss;
 	/* A relay that an earlier edged has left in the maps stays until the tunnel has been measured. */
 	if (is_doubted || (b->is_used && !tunnel->answers))
 		b->failing_ms = now_ms;
@@ -50,6 +54,11 @@ void bypass_step(struct bypass *b, const struct path *tunnel, struct bypass_fact
 		return;
 	b->relay_idx = 0;
 	b->path = (struct path){.seq = b->path.seq, .answered_seq = b->path.seq};
+}
+
+bool bypass_avoids_narrow(const struct bypass *b)
+{
+	return b->is_used && b->is_for_size;
 }
 
 bool bypass_is_searching(const struct bypass *b, uint64_t now_ms)

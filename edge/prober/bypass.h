@@ -4,6 +4,7 @@
  * While the tunnel is late, pings go to the peer through other nodes. The first node through which one returns is the relay.
  * It is therefore known when the tunnel counts as broken, and no flow has to move. Each direction has its own relay.
  * A lossy tunnel is bypassed too, but only through a relay that has lost no ping for some seconds.
+ * A narrow tunnel is bypassed through a relay that returns large pings. Its own pings are then large too, until they return.
  * Times are monotonic milliseconds. A zeroed struct has no relay.
  */
 #ifndef EDGE_PROBER_BYPASS_H
@@ -21,6 +22,7 @@ struct bypass {
 	uint32_t answers;     /* through that relay */
 	bool is_used;
 	bool is_for_loss; /* the tunnel is lossy */
+	bool is_for_size; /* the tunnel is narrow */
 	bool is_wanted;	  /* it needs pings */
 	bool is_admitted; /* the peer's packets may come through a relay */
 };
@@ -28,10 +30,13 @@ struct bypass {
 struct bypass_facts {
 	bool may_begin; /* the peer's edged runs, and can find a way back */
 	bool is_needed; /* the tunnel has had traffic lately */
+	bool is_narrow; /* the way in use cannot carry DP_MTU_MIN */
 };
 
 void bypass_step(struct bypass *b, const struct path *tunnel, struct bypass_facts facts,
 		 uint64_t now_ms);
+/* Does traffic avoid a tunnel that may still pass small packets? */
+bool bypass_avoids_narrow(const struct bypass *b);
 /* Should the next ping also try other relays? */
 bool bypass_is_searching(const struct bypass *b, uint64_t now_ms);
 /* Returns false if the answer is not needed, or a quicker relay has brought it already. */

@@ -49,6 +49,16 @@ static void note_life(struct prober *pr, struct prober_peer *p, uint64_t now_ms)
 
 /* ---- sending */
 
+uint32_t prober_ping_bytes(const struct prober *pr, const struct prober_peer *p,
+			   enum dp_ping_form form)
+{
+	if (form == DP_PING_SITE)
+		return pr->mesh.device_mtu;
+	if (form == DP_PING_BYPASS)
+		return p->bypass.is_for_size ? DP_MTU_MIN : 0;
+	return form == DP_PING_TUNNEL && bypass_avoids_narrow(&p->bypass) ? DP_MTU_MIN : 0;
+}
+
 static void ping_tunnel(struct prober *pr, struct prober_peer *p, uint64_t now_ms)
 {
 	struct path_stamp stamp = path_send(&p->tunnel, now_ms);
@@ -202,13 +212,14 @@ static void step_bypass(struct prober *pr, struct prober_peer *p, const struct p
 	bool was_used = b->is_used, is_busy = is_within(p->traffic_ms, TRAFFIC_MS, now_ms);
 	uint32_t interval_ms = is_busy && b->relay_idx ? pr->quick_ms : RETRY_MS;
 	struct bypass_facts known = {.may_begin = facts->may_bypass,
+				     .is_narrow = p->is_narrow,
 				     .is_needed = is_within(p->traffic_ms, AVOIDED_MS, now_ms)};
 
 	bypass_step(b, &p->tunnel, known, now_ms);
 	if (b->is_used != was_used)
 		p->mtu.sent_ms = 0;
 	/* This node's own line may be the lossy one, so the search for a better way must stay cheap. */
-	if (b->is_for_loss && !b->is_used && !p->tunnel.is_silent &&
+	if ((b->is_for_loss || b->is_for_size) && !b->is_used && !p->tunnel.is_silent &&
 	    is_within(b->path.sent_ms, interval_ms, now_ms))
 		return;
 	if (!b->relay_idx && !p->tunnel.is_silent)
@@ -284,12 +295,14 @@ static bool is_cut(const struct prober *pr, const struct prober_peer *p)
 
 static void report(struct prober_peer *p, uint64_t now_ms)
 {
-	uint32_t timeout_ms = p->tunnel.rtt_ms[0] ? path_timeout_ms(&p->tunnel) : 0;
+	/* Gossip's probes pass a narrow tunnel, although its pings do not. */
+	const struct path *path = bypass_avoids_narrow(&p->bypass) ? &p->bypass.path : &p->tunnel;
+	uint32_t timeout_ms = path->rtt_ms[0] ? path_timeout_ms(path) : 0;
 	struct gossip_path *r = &p->report;
 
-	r->is_silent = p->tunnel.is_silent;
-	r->is_late = path_is_late(&p->tunnel, now_ms);
-	r->loss_pct = (uint8_t)(path_lost(&p->tunnel) * 100 / 64);
+	r->is_silent = path->is_silent;
+	r->is_late = path_is_late(path, now_ms);
+	r->loss_pct = (uint8_t)(path_lost(path) * 100 / 64);
 	/* Gossip records each change in its black box, so jitter is left out. */
 	if (timeout_ms > r->timeout_ms || timeout_ms < r->timeout_ms * 3u / 4)
 		r->timeout_ms = timeout_ms;

@@ -88,6 +88,9 @@ struct prober {
 	uint32_t quick_count, idle_pings, size_pings; /* in this tick */
 };
 
+/* The size to which the caller pads a ping of send_cb in its tunnel; 0 = no padding. */
+uint32_t prober_ping_bytes(const struct prober *pr, const struct prober_peer *p,
+			   enum dp_ping_form form);
 void prober_begin(struct prober *pr, const struct prober_mesh *mesh);
 void prober_step(struct prober *pr, struct prober_peer *p, const struct prober_facts *facts,
 		 uint64_t now_ms);

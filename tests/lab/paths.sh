@@ -12,9 +12,12 @@ lab_distances() {
 		rule add priority 8 from 10.0.0.0/13 to 10.0.0.0/13 lookup 7'
 }
 
-lab_cut_path() { # FROM-REGION TO-REGION [PERCENT]: loses all packets, or so many, in this direction only
+lab_cut_path() { # FROM-REGION TO-REGION [PERCENT [NFT-MATCH]]: loses all packets, or so many, in this direction only
 	lab_in core nft "table ip cut { chain line { type filter hook forward priority 0
-		ip saddr 10.${LAB_REGION_IDX[$1]}.0.0/16 ip daddr 10.${LAB_REGION_IDX[$2]}.0.0/16 ${3:+numgen random mod 100 < $3} drop; }; }"
+		ip saddr 10.${LAB_REGION_IDX[$1]}.0.0/16 ip daddr 10.${LAB_REGION_IDX[$2]}.0.0/16 ${3:+numgen random mod 100 < $3} ${4:-} drop; }; }"
+}
+lab_narrow_path() { # FROM-REGION TO-REGION BYTES: loses larger packets, without an ICMP error
+	lab_cut_path "$1" "$2" '' "meta length > $3"
 }
 lab_separate() { lab_cut_path "$1" "$2" && lab_cut_path "$2" "$1"; } # REGION REGION
 lab_reconnect() { lab_in core nft delete table ip cut; }

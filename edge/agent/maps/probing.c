@@ -36,66 +36,70 @@ static struct gossip_addr address_of(const struct prober_peer *record)
 	return addr;
 }
 
-static struct dp_ping ping_of(const struct prober_peer *record, enum dp_ping_form form,
-			      struct cookie cookie)
-{
-	struct dp_ping ping = {.magic_be = htonl(DP_PING_MAGIC_BE), .form_be = htonl(form)};
+struct ping_request {
+	enum dp_ping_form form;
+	struct cookie cookie;
+	uint32_t relay_idx;    /* for DP_PING_BYPASS */
+	uint32_t tunnel_bytes; /* the size of the encapsulated ping; 0 = no padding */
+};
 
-	cookie.secret = ((const struct probed *)record)->secret;
-	memcpy(ping.cookie, &cookie, sizeof(cookie));
-	return ping;
+static void send_ping(const struct agent *a, const struct prober_peer *record,
+		      struct ping_request r)
+{
+	uint32_t ip_bytes = ip_is_v4(&a->cfg.self.mesh_addr) ? 20 : 40;
+	uint32_t headers = 2 * ip_bytes + DP_GRE_BYTES + DP_GRE_SEQ_BYTES + UDP_BYTES;
+	size_t bytes = r.relay_idx ? sizeof(struct bypass_ping) : sizeof(struct dp_ping);
+	const struct gossip_addr to = address_of(record);
+	static union {
+		struct bypass_ping start;
+		uint8_t padded[PING_BYTES_MAX];
+	} out;
+
+	r.cookie.secret = ((const struct probed *)record)->secret;
+	out.start = (struct bypass_ping){
+		.ping = {.magic_be = htonl(DP_PING_MAGIC_BE), .form_be = htonl(r.form)},
+		.relay_idx = r.relay_idx};
+	memcpy(out.start.ping.cookie, &r.cookie, sizeof(r.cookie));
+	gossip_loop_send_ping(a->loop, &to, out.padded,
+			      r.tunnel_bytes > headers ? r.tunnel_bytes - headers : bytes);
 }
 
 static void send_bypass_pings(const struct agent *a, const struct prober_peer *record,
-			      struct path_stamp stamp)
+			      struct ping_request r)
 {
-	struct bypass_ping out = {
-		.ping = ping_of(record, DP_PING_BYPASS, (struct cookie){.stamp = stamp})};
 	uint32_t relay_idx[1 + AGENT_RELAYS_MAX] = {record->bypass.relay_idx};
-	const struct gossip_addr to = address_of(record);
 	size_t count = relay_idx[0] != 0;
 
 	if (bypass_is_searching(&record->bypass, agent_now_ms(a)))
 		count += agent_bypass_candidates(a, (const struct probed *)record,
 						 relay_idx + count);
 	for (size_t i = 0; i < count; i++) {
-		out.relay_idx = relay_idx[i];
-		gossip_loop_send_ping(a->loop, &to, (const uint8_t *)&out, sizeof(out));
+		r.relay_idx = relay_idx[i];
+		send_ping(a, record, r);
 	}
-}
-
-/* tunnel_bytes: the size of the encapsulated ping, 0 = no padding. */
-static void send_ping(const struct agent *a, const struct prober_peer *record,
-		      enum dp_ping_form form, struct cookie cookie, uint32_t tunnel_bytes)
-{
-	uint32_t ip_bytes = ip_is_v4(&a->cfg.self.mesh_addr) ? 20 : 40;
-	uint32_t headers = 2 * ip_bytes + DP_GRE_BYTES + DP_GRE_SEQ_BYTES + UDP_BYTES;
-	const struct gossip_addr to = address_of(record);
-	static union {
-		struct dp_ping ping;
-		uint8_t padded[PING_BYTES_MAX];
-	} out;
-
-	out.ping = ping_of(record, form, cookie);
-	gossip_loop_send_ping(a->loop, &to, out.padded,
-			      tunnel_bytes > headers ? tunnel_bytes - headers : sizeof(out.ping));
 }
 
 static void send_cb(struct prober_peer *record, enum dp_ping_form form, struct path_stamp stamp,
 		    void *arg)
 {
 	const struct agent *a = arg;
+	struct ping_request r = {.form = form,
+				 .cookie.stamp = stamp,
+				 .tunnel_bytes =
+					 prober_ping_bytes(&a->maps->probing.prober, record, form)};
 
 	if (form == DP_PING_BYPASS)
-		send_bypass_pings(a, record, stamp);
+		send_bypass_pings(a, record, r);
 	else
-		send_ping(a, record, form, (struct cookie){.stamp = stamp},
-			  form == DP_PING_SITE ? a->maps->probing.prober.mesh.device_mtu : 0);
+		send_ping(a, record, r);
 }
 
 static void size_cb(struct prober_peer *record, struct path_mtu_ping ping, void *arg)
 {
-	send_ping(arg, record, DP_PING_SIZE, (struct cookie){.size = ping}, ping.bytes);
+	struct ping_request r = {
+		.form = DP_PING_SIZE, .cookie.size = ping, .tunnel_bytes = ping.bytes};
+
+	send_ping(arg, record, r);
 }
 
 static void life_cb(struct prober_peer *record, void *arg)

@@ -149,6 +149,10 @@ static void report_tunnel(const struct agent *a, struct problem_list *l, const s
 	if (p->record.is_lossy && a->cfg.self.is_edge)
 		problem_add(l, PROBLEM_TUNNEL_LOSSY, PROBLEM_OF(.peer = name),
 			    "the tunnel to %s loses many packets", name);
+	else if (bypass_avoids_narrow(&p->record.bypass) && a->cfg.self.is_edge)
+		problem_add(l, PROBLEM_TUNNEL_LOSSY, PROBLEM_OF(.peer = name),
+			    "the tunnel to %s loses large packets, so traffic goes through %s",
+			    name, p->relay_name);
 	else if (p->record.is_narrow && a->cfg.self.is_edge)
 		problem_add(l, PROBLEM_TUNNEL_LOSSY, PROBLEM_OF(.peer = name),
 			    "the tunnel to %s loses packets above %u bytes", name,
@@ -265,7 +269,8 @@ void agent_transit_problems(const struct agent *a, struct problem_list *l)
 	for (size_t i = 0; stopped && i < a->world->routes->entry_count; i++)
 		report_service(a, l, &a->world->routes->entry[i]);
 	for (const struct probed *p = a->view->probed; p; p = p->hh.next) {
-		if (p->record.is_lossy || p->record.is_narrow || p->tunnel.stopped)
+		if (p->record.is_lossy || p->record.is_narrow || p->record.bypass.is_for_size ||
+		    p->tunnel.stopped)
 			report_tunnel(a, l, p);
 		if (p->record.is_cut && a->cfg.self.is_edge)
 			report_cut_off(a, l, p);

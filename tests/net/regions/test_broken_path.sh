@@ -122,6 +122,14 @@ lab_in r-fra ip link set "$used" down
 ok 'the other node in fra replaces a failed relay' soon goes_through "fra-$((3 - ${used#fra-}))"
 ok '... and all flows go on' all_go_on
 
+last=$(relay ams-1 far nyc-1)
+lab_kill "$last" edged KILL
+misses_gossip() { lab_ctl ams-1 --json status | jq -e 'any((.nodes[], .regions[]?); (.name | test("nyc")) and (.state | test("headless|dead")))'; }
+ok "without the last relay's edged, ams hears nothing from nyc" soon misses_gossip
+ok '... but keeps using its backends' is "$(lab_ctl ams-1 --json backend list | jq '.backends[] | select(.service == "far").is_usable')" true
+lab_start "$last" edged
+ok '... and finds them alive when that edged is back' soon eval '! misses_gossip'
+
 lab_reconnect
 ok 'traffic returns to the repaired path' soon goes_through ''
 lab_cut_path nyc ams
@@ -130,6 +138,12 @@ ok '... and all flows go on' all_go_on
 
 lab_reconnect
 ok 'traffic returns again' soon goes_through ''
+lab_narrow_path ams nyc 900
+ok 'a path that loses large packets is bypassed' soon goes_through 'fra-?'
+ok '... and then carries a datagram above the MTU' soon echoes 3000 1 "UDP:$BULK:7001"
+
+lab_reconnect
+ok 'traffic returns to the wide path' soon goes_through ''
 lab_cut_path ams nyc 40
 ok 'a lossy path is bypassed' soon goes_through 'fra-?'
 ok '... and then loses no request' all_answer

@@ -18,7 +18,7 @@
 struct line {
 	struct prober_peer peer;
 	struct prober_facts facts;
-	uint32_t rtt_ms, loss_pct, site_loss_pct, relay_loss_pct, mtu;
+	uint32_t rtt_ms, loss_pct, site_loss_pct, relay_loss_pct, mtu, relay_mtu;
 	uint32_t relay_idx; /* the only node that reaches both ends, or 0 */
 	bool drops_gre, is_old;
 	unsigned int sent[DP_PING_BYPASS + 1], lives;
@@ -54,6 +54,9 @@ static void send_cb(struct prober_peer *p, enum dp_ping_form form, struct path_s
 
 		loss_pct = l->relay_idx && is_tried ? l->relay_loss_pct : 100;
 	}
+	if (form != DP_PING_SITE && prober_ping_bytes(&net.prober, p, form) >
+					    (form == DP_PING_BYPASS ? l->relay_mtu : l->mtu))
+		return;
 	if ((uint32_t)rand_r(&net.seed) % 100 < loss_pct ||
 	    (form == DP_PING_TUNNEL && (l->drops_gre || l->is_old)))
 		return;
@@ -65,11 +68,12 @@ static void send_cb(struct prober_peer *p, enum dp_ping_form form, struct path_s
 
 static void size_cb(struct prober_peer *p, struct path_mtu_ping ping, void *arg)
 {
+	const struct line *l = (struct line *)p;
 	size_t at = net.reply_count;
 
 	send_cb(p, DP_PING_SIZE, (struct path_stamp){0}, arg);
 	net.reply[at].size = ping;
-	if (ping.bytes > ((struct line *)p)->mtu)
+	if (ping.bytes > (p->bypass.is_used ? l->relay_mtu : l->mtu))
 		net.reply_count = at;
 }
 
@@ -245,6 +249,41 @@ static void test_bypass_when_a_tunnel_is_lossy_then_only_through_a_clean_relay(v
 		run(BYPASS_STABLE_MS + 6000);
 		assert_false(l->peer.bypass.is_wanted);
 	}
+}
+
+static void test_bypass_when_a_tunnel_is_narrow_then_only_through_a_wide_relay(void **state)
+{
+	struct line *l = begin(2, true);
+
+	(void)state;
+	net.mesh.device_mtu = 1420;
+	l->facts.may_bypass = l->facts.is_mapped = true;
+	l->relay_idx = 7;
+	l->mtu = l->relay_mtu = 600;
+	assert_int_equal(until_cut(l, true, 30000), NEVER);
+	assert_true(l->peer.is_narrow && !l->peer.bypass.is_used);
+	assert_in_range(l->sent[DP_PING_BYPASS], 20, 60);
+	l->loss_pct = 100; /* a narrow relay is better than none */
+	run(3000);
+	assert_true(l->peer.bypass.is_used);
+	l->loss_pct = 0;
+	run(2 * BYPASS_STABLE_MS);
+	l->relay_mtu = 1420;
+	run(3000);
+	for (int second = 0; second < 60; second++) {
+		assert_true(l->peer.bypass.is_used && l->peer.bypass.is_admitted);
+		assert_false(l->peer.is_narrow || l->peer.report.is_silent);
+		run(1000);
+	}
+	l->relay_idx = 0;
+	run(10000);
+	assert_true(l->peer.is_narrow && !l->peer.is_cut);
+	l->relay_idx = 8;
+	run(3000);
+	assert_true(l->peer.bypass.is_used);
+	l->mtu = 1420;
+	run(BYPASS_STABLE_MS + 2000);
+	assert_false(l->peer.bypass.is_wanted || l->peer.is_narrow);
 }
 
 static void test_bypass_when_its_relay_fails_then_another_or_cut(void **state)
@@ -655,6 +694,8 @@ int main(void)
 		cmocka_unit_test(test_bypass_when_a_tunnel_fails_then_the_peer_stays_reached),
 		cmocka_unit_test(
 			test_bypass_when_a_tunnel_is_lossy_then_only_through_a_clean_relay),
+		cmocka_unit_test(
+			test_bypass_when_a_tunnel_is_narrow_then_only_through_a_wide_relay),
 		cmocka_unit_test(test_bypass_when_its_relay_fails_then_another_or_cut),
 		cmocka_unit_test(
 			test_bypass_when_an_unwatched_peer_sends_through_a_relay_then_it_is_admitted),
