@@ -6,6 +6,8 @@
 
 #include "cmd/edgectl/edgectl.h"
 
+#define VIPS_CHECKED 100 /* status then lists 40 edges of each */
+
 /* A person is asked, and may say no. A script gets a warning and goes ahead. */
 static bool is_meant(const struct ectl_line *l, const char *consequence)
 {
@@ -77,11 +79,12 @@ static void find_lost(const struct ectl_line *l, struct ctl_client *c, char *ret
 	}
 }
 
-/* True if no edge outside the node or region attracts clients. False if that cannot be told. */
-static bool has_last_edge(const struct ectl_line *l, struct ctl_client *c)
+/* Adds the names of the node or the region's nodes to `drained`. True if no other edge attracts clients; false if that cannot be told. */
+static bool has_last_edge(const struct ectl_line *l, struct ctl_client *c, json_t *drained)
 {
 	const char *key = strcmp(l->command->noun, "region") ? "name" : "region";
 	const msgpack_object *result;
+	bool is_last = true;
 	struct err e;
 
 	if (ectl_call(c, "node.list", &l->args, &result, &e))
@@ -93,11 +96,53 @@ static bool has_last_edge(const struct ectl_line *l, struct ctl_client *c)
 		bool is_drained = ectl_bool(n, "is_drained") &&
 				  strcmp(ectl_str(n, "drained_part"), "backends") != 0;
 
-		if (ectl_bool(n, "is_edge") && is_up && !is_drained &&
-		    strcmp(ectl_str(n, key), l->args.name) != 0)
-			return false;
+		if (!strcmp(ectl_str(n, key), l->args.name))
+			json_object_set_new(drained, ectl_str(n, "name"), json_true());
+		else if (ectl_bool(n, "is_edge") && is_up && !is_drained)
+			is_last = false;
 	}
-	return true;
+	return is_last;
+}
+
+/* Finds a VIP that only the `drained` edges announce over BGP. */
+static bool find_unannounced(struct ctl_client *c, const json_t *drained, char vip[ECTL_TEXT_MAX])
+{
+	const struct ctl_args args = {.has = CTL_BIT(limit), .limit = VIPS_CHECKED};
+	const msgpack_object *result;
+	struct err e;
+
+	if (ectl_call(c, "status", &args, &result, &e))
+		return false;
+	for (size_t i = 0; i < ectl_count(result, "announcements"); i++) {
+		const msgpack_object *a = ectl_at(result, "announcements", i);
+		uint64_t leaving = 0;
+
+		for (size_t k = 0; k < ectl_count(a, "edges"); k++) {
+			const msgpack_object *edge = ectl_at(a, "edges", k);
+
+			leaving += !strcmp(ectl_str(edge, "state"), "announced") &&
+				   json_object_get(drained, ectl_str(edge, "node"));
+		}
+		ectl_text(a, "vip", vip);
+		if (leaving && leaving == ectl_uint(a, "announced") + ectl_uint(a, "unknown"))
+			return true;
+	}
+	return false;
+}
+
+static bool may_drain_edges(const struct ectl_line *l, struct ctl_client *c)
+{
+	json_t *drained = ectl_need(json_object());
+	char vip[ECTL_TEXT_MAX], what[200] = "";
+
+	if (has_last_edge(l, c, drained) && l->args.edge_only)
+		snprintf(what, sizeof(what),
+			 "no other edge is in service and reachable, so clients may lose all VIPs");
+	else if (find_unannounced(c, drained, vip))
+		snprintf(what, sizeof(what),
+			 "no other edge announces vip %.64s, so clients may lose it", vip);
+	json_decref(drained);
+	return !what[0] || is_meant(l, what);
 }
 
 int ectl_confirm_take_out(const struct ectl_line *l, struct ctl_client *c, struct err *e)
@@ -106,11 +151,11 @@ int ectl_confirm_take_out(const struct ectl_line *l, struct ctl_client *c, struc
 
 	if (l->is_forced)
 		return 0;
+	if (strcmp(l->command->noun, "backend") != 0 && !l->args.backends_only &&
+	    !may_drain_edges(l, c))
+		return refuse(e);
 	if (l->args.edge_only)
-		return has_last_edge(l, c) && !is_meant(l, "no other edge is in service, so "
-							   "clients may lose all VIPs")
-			       ? refuse(e)
-			       : 0;
+		return 0;
 	find_lost(l, c, lost, sizeof(lost));
 	snprintf(what, sizeof(what),
 		 "no usable backend will be left for %s, so all new flows will be dropped", lost);

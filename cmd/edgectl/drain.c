@@ -52,9 +52,10 @@ static void print_left(const struct wait *w, bool is_error, const msgpack_object
 	char text[ECTL_TEXT_MAX], other[ECTL_TEXT_MAX];
 	size_t edges = ectl_count(r, "edges");
 
-	print("  open flows%s%s: %s%s%s", w->is_region ? " on " : "",
-	      w->is_region ? w->target.name : "", ectl_flows(r, other),
-	      ectl_text(r, "flows_text", text)[0] ? ", because " : "", text);
+	if (!w->target.edge_only || !ectl_has(r, "flows"))
+		print("  open flows%s%s: %s%s%s", w->is_region ? " on " : "",
+		      w->is_region ? w->target.name : "", ectl_flows(r, other),
+		      ectl_text(r, "flows_text", text)[0] ? ", because " : "", text);
 	for (size_t i = 0; i < edges && i < EDGES_SHOWN; i++)
 		print("  edge %s may still send new flows: it %s",
 		      ectl_text(ectl_at(r, "edges", i), "name", text),

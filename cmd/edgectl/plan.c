@@ -56,7 +56,8 @@ const struct ectl_command ectl_plan_commands[] = {
 	 .method = "plan",
 	 .help = "Show where new flows would go after a failure. Nothing is changed.",
 	 .details = "The result applies to traffic that enters in this node's region. For another "
-		    "region, run the command on an edge there.",
+		    "region, run the command on an edge there. The simulation covers backends, but "
+		    "not announcements or relays.",
 	 .example = "edgectl plan --kill node:fra-1 --load 30",
 	 .option = {{"kill", "WHAT",
 		     "assume that this fails: region:NAME, node:NAME or "

@@ -12,7 +12,7 @@
 struct progress {
 	struct agent *agent;
 	char drain[FLOW_QUERY_DRAIN_MAX], node[MODEL_NAME_MAX];
-	bool asks_edges, is_edge_only;
+	bool asks_edges, is_of_node, is_edge_only;
 	struct route_count heard;
 	agent_drain_cb cb;
 	void *arg;
@@ -62,12 +62,15 @@ static bool has_same_tables(const struct agent *a, const struct route_node *n)
 }
 
 /* NULL: the edge applies the drain. */
-static const char *why_edge_lags(const struct agent *a, const struct route_node *n,
+static const char *why_edge_lags(const struct progress *p, const struct route_node *n,
 				 const struct survey_query *q)
 {
-	if (q->has_reply)
-		return q->message.has_drain ? NULL : "has not applied the drain yet";
-	return has_same_tables(a, n) ? NULL : why_no_reply(n);
+	if (!q->has_reply)
+		return has_same_tables(p->agent, n) ? NULL : why_no_reply(n);
+	if (q->message.has_drain)
+		return NULL;
+	return p->is_of_node && is_drained_node(p, n) ? "still announces routes; see edgectl status"
+						      : "has not applied the drain yet";
 }
 
 /* Adds the flows of a drained node. Returns why they were not counted, or NULL. */
@@ -103,7 +106,7 @@ static void on_survey(void *arg)
 	for (size_t i = 0; i < p->query_count; i++) {
 		const struct survey_query *q = &p->query[i];
 		const struct route_node *n = agent_world_node(a->world, &q->node);
-		const char *why = n && is_asked_edge(p, n) ? why_edge_lags(a, n, q) : NULL;
+		const char *why = n && is_asked_edge(p, n) ? why_edge_lags(p, n, q) : NULL;
 
 		if (why) {
 			memcpy(p->edge[out.edge_count].name, n->node.name, MODEL_NAME_MAX);
@@ -136,6 +139,7 @@ static int name_drain(const struct agent *a, const struct agent_drain_request *r
 
 	if (!request->spec) {
 		snprintf(p->node, sizeof(p->node), "%s", request->node);
+		p->is_of_node = true;
 		p->is_edge_only = request->is_edge_only;
 		snprintf(p->drain, sizeof(p->drain), "%s/%s", p->is_edge_only ? "edge" : "node",
 			 p->node);

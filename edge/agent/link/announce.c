@@ -274,6 +274,8 @@ bool agent_fwd_is_leaving(struct agent *a)
 	for (size_t i = 0; i < a->link->vip_count; i++)
 		if (a->link->vip[i].damping.offer > limit)
 			return true;
+	if (limit == OFFER_NONE && agent_bgp_may_export(a))
+		return true;
 	/* A stopped edgefwd leaves its routes in place. */
 	return limit != OFFER_NORMAL && a->cfg.self.is_edge && a->cfg.fwd_socket &&
 	       !a->link->is_fwd_up;

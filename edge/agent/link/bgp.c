@@ -32,6 +32,17 @@ static bool is_responsible(const struct agent *a)
 	       (s->is_used || (a->cfg.bgp == AGENT_BGP_NAMED && s->daemon.state < BGP_BIRD));
 }
 
+bool agent_bgp_may_export(const struct agent *a)
+{
+	const struct agent_bgp *s = &a->link->bgp;
+
+	for (size_t i = 0; s->is_used && s->daemon.count[BGP_UP] && i < s->count; i++)
+		if (s->vip[i].result == EXPORT_UNKNOWN ||
+		    s->vip[i].result == agent_fwd_route_for(a, &s->vip[i].addr).bits)
+			return true;
+	return false;
+}
+
 static void publish(struct agent *a)
 {
 	struct agent_bgp *s = &a->link->bgp;

@@ -127,6 +127,8 @@ struct model_removal agent_peers_removal(const struct agent *a, const struct nod
 void agent_peer_conflicts(const struct agent *a, bool is_local, struct problem_list *l);
 
 /* ---- bgp.c */
+/* May the BGP daemon still export a route that edgefwd makes for a VIP? A covering route does not count. */
+bool agent_bgp_may_export(const struct agent *a);
 void agent_bgp_tick(struct agent *a);
 void agent_bgp_reply(struct agent *a, const struct fwd_msg *reply);
 

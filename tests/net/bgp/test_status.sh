@@ -35,6 +35,15 @@ ok 'both edges announce both VIPs' soon routes_are ams-1 $V4/32 "$LAB_VIP4" $V6/
 ok '... in the text too' like "$(lab_ctl ams-1 status)" "*nyc-1 *bird *up*ANNOUNCED BY*$V4 *ams-1 nyc-1 *"
 ok '... without a problem' problems_are ams-1
 
+configure nyc-1 "s/if source != RTS_INHERIT/if source = RTS_STATIC then accept; &/; \$a protocol static { ipv4; route $LAB_VIP4 blackhole; }"
+drain() { lab_ctl "$1" node drain "$@" --edge-only 2>&1; } # NODE OPTION...
+ok 'a drain gives no warning while another edge announces' is "$(drain nyc-1)" 'node nyc-1 is draining (edge only)'
+ok 'a static route keeps its prefix announced' soon routes_are nyc-1 $V4/32 "$LAB_VIP4" $V6/128 withdrawn
+ok '... so its wait fails' like "$(drain nyc-1 --wait=1s)" '*timed out*nyc-1*still announces routes*'
+configure nyc-1 '$d'
+ok '... until that route is gone' drain nyc-1 --wait=60s
+lab_ctl nyc-1 node undrain nyc-1 >/dev/null
+
 configure ams-1 's/if source != RTS_INHERIT/if net.len = 128/'
 configure r-nyc 's/protocol bgp nyc_1 {/& disabled;/'
 ok 'a filter drops one family, and a session is down' soon problems_are ams-1 \
@@ -45,6 +54,8 @@ ok 'a filter drops one family, and a session is down' soon problems_are ams-1 \
 for metric in 'edge_bgp_sessions{state="up"} 1' "edge_vip_edges{vip=\"$V6\",state=\"missing\"} 2" "edge_vip_announced{vip=\"$V4\",node=\"nyc-1\"} 0"; do
 	ok "... $metric" soon has_metric "$metric"
 done
+ok 'a drain of the only edge that announces gives a warning' like "$(drain ams-1)" "*no other edge announces vip $V4,*"
+lab_ctl ams-1 node undrain ams-1 >/dev/null
 
 configure ams-1 's/if krt_metric/if source = RTS_INHERIT \&\& krt_metric/; $a protocol static { ipv6; route 2001:db8::/32 blackhole; }'
 lab_ctl nyc-1 node drain nyc-1 >/dev/null
