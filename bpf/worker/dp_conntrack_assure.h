@@ -173,7 +173,7 @@ __noinline enum dp_step dp_flow_prove(struct __sk_buff *skb)
 	w->rev = *r;
 	if (w->pkt.l4_proto == IPPROTO_TCP && !(r->state & DP_FLOW_DIRECT)) {
 		dp_outcome_confirmed(w);
-		w->rev.state |= dp_socket_first_look(skb, w, l, r);
+		w->rev.state |= dp_socket_first_look(skb, w, r);
 	}
 	(void)dp_flow_assure(w); /* after a failure, the next packet tries again */
 	return DP_GO;

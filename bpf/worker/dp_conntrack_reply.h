@@ -101,7 +101,7 @@ static __always_inline void dp_reply_update(struct __sk_buff *skb, struct dp_wor
 
 	/* After a SYN cookie, the end of the handshake had no socket to find. */
 	if (dp_is_midstream(&w->pkt) && (!is_assured || r->proof == DP_REQUEST_AWAITED))
-		state |= dp_socket_first_look(skb, w, l, r);
+		state |= dp_socket_first_look(skb, w, r);
 	if (is_assured)
 		dp_request_advance(&w->pkt, r, dp_lateness(silent_s));
 	else

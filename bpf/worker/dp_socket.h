@@ -72,13 +72,11 @@ __noinline __u32 dp_socket_state(struct __sk_buff *skb, const struct dp_flow_rev
 }
 
 /* Looks for the socket of the new connection dp_work.rev_key, which may be gone before the first sweep. Returns DP_FLOW_HAD_SOCKET
- * or 0. Only limits need this for the host's sockets, because edged lists those for a drain. */
+ * or 0. */
 static __always_inline __u32 dp_socket_first_look(struct __sk_buff *skb, const struct dp_work *w,
-						  const struct dp_local *l,
 						  const struct dp_flow_rev *r)
 {
-	if ((r->state & (DP_FLOW_HAD_SOCKET | DP_FLOW_DIRECT | DP_FLOW_CLOSING)) ||
-	    !(l->netns || dp_has_limit(l)))
+	if (r->state & (DP_FLOW_HAD_SOCKET | DP_FLOW_DIRECT | DP_FLOW_CLOSING))
 		return 0;
 	return dp_socket_state(skb, &w->rev_key, r) & DP_FLOW_HAD_SOCKET;
 }

@@ -12,6 +12,7 @@
 
 #include "edge/base/array.h"
 #include "edge/maps/socket_probe.h"
+#include "edge/model/share.h"
 
 #define BATCH                                                                                      \
 	256 /* entries in one system call; a bucket of the hash must fit, and they stay in the cache */
@@ -23,7 +24,7 @@ struct walk {
 	uint32_t now_s;
 	struct mnl_socket *probe; /* NULL: sockets cannot be looked up */
 	uint32_t probes;
-	uint32_t absent[DP_LOCAL_MAX]; /* counted TCP flows that have no socket, by slot */
+	bool may_nat;
 	uint32_t index[BATCH];
 	struct dp_young set[BATCH];
 	struct dp_flow_rev_key key[BATCH];
@@ -41,38 +42,37 @@ uint32_t flow_census_now_s(uint32_t hz)
 	return (uint32_t)((uint64_t)times(&unused) * unit_ns / (uint64_t)tick.tv_nsec / hz);
 }
 
-static enum socket_state probe(struct walk *w, struct census_backend *b,
-			       const struct dp_flow_rev_key *k)
+static enum socket_state probe(struct walk *w, const struct dp_flow_rev_key *k,
+			       const struct dp_flow_rev *r)
 {
+	const struct census_backend *b = &w->census->backend[r->slot];
 	const struct dp_host *host = &w->census->host;
 	uint32_t ifindex = ip_is_v4(&b->addr) ? host->deliver_ifindex4 : host->deliver_ifindex6;
+	/* A caller on this machine appears under an alias; see bpf/worker/dp_alias.h. */
+	const uint8_t *remote[] = {k->client, r->vip, model_placeholder[!ip_is_v4(&b->addr)].b};
 	struct socket_name name = {.local = b->addr,
 				   .local_port = ntohs(k->bport_be),
 				   .remote_port = ntohs(k->cport_be),
 				   .ifindex = ifindex ? ifindex : host->mesh_ifindex};
-	enum socket_state state;
+	enum socket_state state = SOCKET_ABSENT;
 
 	if (!w->probe || !b->is_on_host || (!b->is_drained && w->probes++ >= PROBES_MAX))
 		return SOCKET_UNKNOWN;
-	memcpy(name.remote.b, k->client, sizeof(name.remote.b));
-	state = socket_probe(w->probe, &name);
-	if (state == SOCKET_OPEN || state == SOCKET_FINISHED)
-		b->has_sockets = true;
+	for (size_t i = 0; state == SOCKET_ABSENT && i < sizeof(remote) / sizeof(remote[0]); i++) {
+		memcpy(name.remote.b, remote[i], sizeof(name.remote.b));
+		state = socket_probe(w->probe, &name);
+	}
 	return state;
 }
 
-static void count_tcp(struct walk *w, const struct dp_flow_rev_key *k, const struct dp_flow_rev *r,
-		      int64_t silent_s, bool is_assured)
+/* NAT may hide the socket of a connection, unless the worker has found that socket before. */
+static bool is_socket_over(struct walk *w, const struct dp_flow_rev_key *k,
+			   const struct dp_flow_rev *r)
 {
-	struct census_backend *b = &w->census->backend[r->slot];
-	enum socket_state state = SOCKET_UNKNOWN;
+	enum socket_state state = probe(w, k, r);
 
-	if (is_assured && (silent_s >= PROBE_AFTER_S || !b->has_sockets))
-		state = probe(w, b, k);
-	if (state == SOCKET_FINISHED)
-		return;
-	b->tcp++;
-	w->absent[r->slot] += state == SOCKET_ABSENT && silent_s >= PROBE_AFTER_S;
+	return state == SOCKET_FINISHED ||
+	       (state == SOCKET_ABSENT && (!w->may_nat || (r->state & DP_FLOW_HAD_SOCKET)));
 }
 
 static void list_flow(struct census_list *l, const struct dp_flow_rev_key *k,
@@ -126,7 +126,7 @@ static void count_entry(struct walk *w, const struct dp_flow_rev_key *k,
 	if (!is_open)
 		return;
 	if (is_tcp)
-		count_tcp(w, k, r, silent_s, is_assured);
+		b->tcp += !is_assured || silent_s < PROBE_AFTER_S || !is_socket_over(w, k, r);
 	else if (k->l4_proto == IPPROTO_UDP)
 		b->udp++;
 }
@@ -169,19 +169,6 @@ static int walk_map(struct walk *w, bool is_assured)
 	return 0;
 }
 
-/* A connection without a socket is over, unless NAT may have passed it on to a container. */
-static void discount_absent(struct walk *w)
-{
-	bool may_nat = socket_probe_may_nat();
-
-	for (uint32_t i = 0; i < DP_LOCAL_MAX; i++) {
-		struct census_backend *b = &w->census->backend[i];
-
-		if (w->absent[i] && (b->has_sockets || !may_nat))
-			b->tcp -= w->absent[i];
-	}
-}
-
 int flow_census_take(struct flow_census *c)
 {
 	uint32_t hz = c->host.flags >> DP_HOST_HZ_SHIFT;
@@ -196,12 +183,11 @@ int flow_census_take(struct flow_census *c)
 	w->census = c;
 	w->now_s = flow_census_now_s(hz);
 	w->probe = socket_probe_open();
+	w->may_nat = socket_probe_may_nat();
 	/* In this order, a flow that becomes assured during the walk may be counted twice but is never missed. */
 	rc = walk_map(w, false);
 	if (!rc)
 		rc = walk_map(w, true);
-	if (!rc)
-		discount_absent(w);
 	if (c->list.count)
 		qsort(c->list.flow, c->list.count, sizeof(*c->list.flow), by_slot_and_hash);
 	if (w->probe)

@@ -20,8 +20,6 @@ struct census_backend {
 	bool is_by_source; /* its service has hash=source */
 	bool is_on_host;   /* not behind a bridge: its sockets can be looked up */
 	bool is_drained;   /* its sockets are looked up however many there are */
-	/* Set by a walk, and worth handing to the next one: a connection of this backend had a socket on this host. */
-	bool has_sockets;
 	/* The result. */
 	uint32_t tcp, udp;
 };

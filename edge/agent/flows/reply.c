@@ -82,7 +82,6 @@ static void on_work_done(uv_work_t *req, int status)
 
 static void describe_backends(struct agent *a, struct flow_census *census)
 {
-	const struct census_work *last = a->flows->census.last;
 	bool is_node_drained = agent_node_is_drained(a, &a->cfg.self);
 	const struct own_backend *o;
 
@@ -91,7 +90,6 @@ static void describe_backends(struct agent *a, struct flow_census *census)
 		const union fact_value *v =
 			agent_fact_find(a, NULL, MODEL_KIND_SERVICE, o->model.service);
 		uint32_t slot = DP_TOKEN_SLOT(o->model.token);
-		const struct census_backend *before = last ? &last->census.backend[slot] : NULL;
 
 		census->backend[slot] = (struct census_backend){
 			.addr = o->model.addr,
@@ -101,9 +99,7 @@ static void describe_backends(struct agent *a, struct flow_census *census)
 			.is_by_source = v && v->service.hash == DP_HASH_SOURCE,
 			.is_on_host = o->has_way && !o->way.ifindex,
 			.is_drained = is_node_drained || o->model.is_draining ||
-				      agent_backend_is_drained(a, &a->cfg.self, o->key),
-			.has_sockets =
-				before && before->token == o->model.token && before->has_sockets};
+				      agent_backend_is_drained(a, &a->cfg.self, o->key)};
 	}
 }
 

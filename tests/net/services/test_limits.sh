@@ -35,6 +35,7 @@ is_up() { for n in "${LAB_NODES[@]}"; do passing "$n" "$1" && lab_uses_all "$n" 
 lab_ctl fra-1 service add web --vip $VIP --port tcp/7000 --port udp/7000 >/dev/null
 for b in "${backends[@]}"; do soon backend add "$b" --check none; done
 ok 'the service is up' soon is_up 4
+ok 'clients vanish before there is a limit, and must take no place later' eval "gives 30 connect 30 $VIP && gives 0 vanish"
 ok 'control: without limits, 1,000 clients are served' gives 1000 connect 1000 $VIP
 ok '... and no problem is reported' is "$(is_reported service_full)" false
 limits=(50 100 200 250)

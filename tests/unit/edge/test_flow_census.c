@@ -233,7 +233,8 @@ static void test_take_when_sockets_are_gone_then_their_entries_do_not_count(void
 	mnl_socket_close(probe);
 	listener = connect_pair(&client, &server);
 	for (uint16_t port = 1; port <= ENTRIES; port++)
-		put_assured(key_of(IPPROTO_TCP, htons(port), htons(1)), entry_of(0, 100));
+		put_assured(key_of(IPPROTO_TCP, htons(port), htons(1)),
+			    entry_of(DP_FLOW_HAD_SOCKET, 100));
 	assert_int_equal(take(), ENTRIES + 1); /* a container's sockets cannot be looked up */
 	backend->is_on_host = backend->is_drained = true;
 	assert_int_equal(take(), 1);
@@ -247,6 +248,30 @@ static void test_take_when_sockets_are_gone_then_their_entries_do_not_count(void
 	close(listener);
 }
 
+static void test_take_when_a_caller_appears_as_the_vip_then_its_socket_is_found(void **state)
+{
+	struct dp_flow_rev r = entry_of(DP_FLOW_HAD_SOCKET, 100);
+	int client, server, listener;
+	struct dp_flow_rev_key k;
+
+	(void)state;
+	need_maps();
+	listener = connect_pair(&client, &server);
+	assert_int_equal(bpf_map_get_next_key(census->rev_fd, NULL, &k), 0);
+	assert_int_equal(bpf_map_delete_elem(census->rev_fd, &k), 0);
+	memcpy(r.vip, k.client, sizeof(r.vip));
+	k.client[15]++;
+	put_assured(k, r);
+	backend->is_on_host = true;
+	assert_int_equal(take(), 1);
+	r.vip[15] += 2;
+	put_assured(k, r);
+	assert_int_equal(take(), 0);
+	close(server);
+	close(client);
+	close(listener);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -255,6 +280,7 @@ int main(void)
 		CASE(test_take_when_an_entry_is_in_this_state_then_it_counts_or_not),
 		CASE(test_take_when_a_new_flow_could_be_taken_for_one_then_it_is_listed),
 		CASE(test_take_when_entries_are_not_this_backends_then_none_counts),
+		CASE(test_take_when_a_caller_appears_as_the_vip_then_its_socket_is_found),
 		CASE(test_take_when_sockets_are_gone_then_their_entries_do_not_count),
 	};
 
