@@ -213,15 +213,25 @@ static void wake_busy(struct backends_state *b)
 void agent_traffic_tick(struct agent *a)
 {
 	uint64_t now_ms = agent_now_ms(a);
+	struct own_backends *awake = &a->backends->own_awake;
+	struct own_backend *o, *first_waiting = NULL;
 	uint32_t exam_count = 0;
-	struct own_backend *o;
 
 	take_arrivals(a);
 	wake_busy(a->backends);
 	a->backends->inspections_left = INSPECTIONS_PER_TICK;
-	TAILQ_FOREACH(o, &a->backends->own_awake, awake)
-	exam_count += backend_tick(o, now_ms);
+	TAILQ_FOREACH(o, awake, awake)
+	{
+		if (!a->backends->inspections_left && !first_waiting)
+			first_waiting = o;
+		exam_count += backend_tick(o, now_ms);
+	}
 	a->backends->exam_count = exam_count;
+	/* Backends take turns, so that known faults cannot use up the inspections of every tick. */
+	while (first_waiting && (o = TAILQ_FIRST(awake)) != first_waiting) {
+		TAILQ_REMOVE(awake, o, awake);
+		TAILQ_INSERT_TAIL(awake, o, awake);
+	}
 }
 
 void agent_idle_look(struct agent *a)

@@ -369,6 +369,36 @@ static void test_watch_when_ports_and_checks_vary_then_the_one_that_says_most(vo
 
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
+const struct dp_pulse *idle_pulse(struct signals *s, uint32_t slot) __asm__("__wrap_signals_pulse");
+const struct dp_pulse *idle_pulse(struct signals *s, uint32_t slot)
+{
+	static const struct dp_pulse idle;
+
+	(void)s;
+	(void)slot;
+	return &idle;
+}
+
+static void test_tick_when_inspections_are_scarce_then_backends_take_turns(void **state)
+{
+	begin(*state, 8, MODEL_CHECK_NONE);
+	for (int tick = 0; tick < 2; tick++) {
+		for (uint16_t port = 8001; port <= 8008; port++) {
+			struct own_backend *o = own(port);
+
+			o->is_counting = o->is_live = true;
+			o->port->record.fault = o->port->reported = FAULT_BLOCKED;
+			o->port->record.examine_ms = 0;
+			agent_exams_drop(o);
+			agent_own_wake(o);
+		}
+		agent_traffic_tick(current->agent);
+	}
+	for (uint16_t port = 8001; port <= 8008; port++)
+		assert_int_not_equal(own(port)->port->exam_sport, 0);
+	node_stop(*state);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -383,6 +413,7 @@ int main(void)
 		CASE(test_way_when_it_was_missed_then_failing_until_it_is_found),
 		CASE(test_watch_when_group_was_never_seen_then_only_what_was_known_counts),
 		CASE(test_watch_when_ports_and_checks_vary_then_the_one_that_says_most),
+		CASE(test_tick_when_inspections_are_scarce_then_backends_take_turns),
 	};
 
 	return cmocka_run_group_tests_name("agent_health", tests, setup_net, NULL);
