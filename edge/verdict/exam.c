@@ -286,7 +286,7 @@ static bool has_proven_shortfall(const struct verdict_port *p, const struct verd
 	bool is_own_loss = (s->is_loss && !s->is_inherited) || p->proof.share;
 	bool retests_firewall = p->fault == FAULT_BLOCKED && p->trial_ms;
 	bool is_check_answered = p->l4_proto == IPPROTO_UDP && x->is_answer_due &&
-				 p->round.sign[DP_SIGN_PROBE_ANSWERED];
+				 p->round.sign[DP_SIGN_PROBE_ANSWERED] && !x->is_selective;
 
 	/* Ejecting a backend that serves as many clients as it can would overload its siblings in turn. */
 	if (s->keeps_pace && !p->fault && (x->is_busy || x->queued))

@@ -335,6 +335,19 @@ static void test_late_polls_do_not_hide_that_only_syns_pass(void **state)
 	assert_int_equal(port.fault, FAULT_BLOCKED);
 }
 
+static void test_an_answer_to_another_address_does_not_overrule_the_clients(void **state)
+{
+	struct verdict_exam exam = {SELECTIVE_GUEST, .is_answer_due = true};
+
+	(void)state;
+	begin_shortfall(UDP);
+	port.share.served = 0;
+	port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
+	assert_true(verdict_examine(&port, &exam, now_ms).is_shortfall);
+	exam.is_selective = false;
+	assert_false(verdict_examine(&port, &exam, now_ms).is_shortfall);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -359,6 +372,7 @@ int main(void)
 		cmocka_unit_test(
 			test_a_comparison_is_not_prolonged_for_flows_that_reach_no_candidate),
 		cmocka_unit_test(test_late_polls_do_not_hide_that_only_syns_pass),
+		cmocka_unit_test(test_an_answer_to_another_address_does_not_overrule_the_clients),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
