@@ -231,7 +231,8 @@ static float preceding_share(const struct verdict_history *h, size_t first)
 		first++; /* the fall may have begun in it */
 	for (size_t i = first; i < MIN(h->span_count, first + PRECEDING_SPANS); i++)
 		add(&sum, &h->span[i].counts, 1);
-	return sum.asked > sum.served ? sum.served / sum.asked : 1;
+	/* One reply may lie in the span after its request. */
+	return sum.asked > sum.served + 1 ? sum.served / sum.asked : 1;
 }
 
 /* Only prompt replies can be expected, unless the application gives hardly any. */

@@ -348,6 +348,23 @@ static void test_an_answer_to_another_address_does_not_overrule_the_clients(void
 	assert_false(verdict_examine(&port, &exam, now_ms).is_shortfall);
 }
 
+static void test_a_reply_in_the_span_after_its_request_delays_no_fault(void **state)
+{
+	const struct verdict_flows request = {.counts.asked = 1, .witnesses = 1, .is_usual = true},
+				   reply = {.counts.served = 1};
+
+	(void)state;
+	begin(FRESH);
+	for (int i = 0; i < 5; i++, now_ms += 1000)
+		serve(0);
+	verdict_history_add(&history, &request, now_ms);
+	verdict_history_add(&history, &reply, now_ms += 500);
+	for (int i = 0; i < 4; i++)
+		verdict_history_add(&history, &request, now_ms += 1000);
+	verdict_compare(&port, now_ms + 1000);
+	assert_true(verdict_falls_short(&port));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -373,6 +390,7 @@ int main(void)
 			test_a_comparison_is_not_prolonged_for_flows_that_reach_no_candidate),
 		cmocka_unit_test(test_late_polls_do_not_hide_that_only_syns_pass),
 		cmocka_unit_test(test_an_answer_to_another_address_does_not_overrule_the_clients),
+		cmocka_unit_test(test_a_reply_in_the_span_after_its_request_delays_no_fault),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
