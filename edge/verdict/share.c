@@ -23,6 +23,8 @@
 #define BELOW 0.7f	  /* likewise, if junk or long polls make the share vary */
 #define FAR_BELOW 0.4f	  /* likewise, if no sibling confirms it */
 #define PARTIAL_MARGIN 1.4f
+#define RISEN 1.5f
+#define RISE_EVIDENCE 3
 #define RESTORED 0.8f
 #define RESTORED_FLOWS 5
 #define SHARE_MAX 0.97f /* the best port leaves a flow unserved now and then */
@@ -168,10 +170,11 @@ bool verdict_share_is_proven(const struct verdict_share *s, bool is_alone)
 /* The newest spans, and everything before them. */
 struct window {
 	struct verdict_counts counts, before;
-	float waiting;	    /* flows that are not due yet; `counts` leaves them out */
-	float witnessed;    /* flows that are known to be usual requests */
-	bool is_ongoing;    /* the newest span is short */
-	bool is_mixed;	    /* a flow was served before the last short span */
+	struct verdict_counts newest; /* of LASTING_SPANS spans, whether due or not */
+	float waiting;		      /* flows that are not due yet; `counts` leaves them out */
+	float witnessed;	      /* flows that are known to be usual requests */
+	bool is_ongoing;	      /* the newest span is short */
+	bool is_mixed;		      /* a flow was served before the last short span */
 	float kept_seconds; /* each weighted by the share of flows that the port has kept */
 	size_t span_count;
 	float spans, spans_before;	       /* as a measure of time with traffic */
@@ -213,6 +216,8 @@ static void widen(struct window *w, const struct verdict_span *s, uint64_t now_m
 	w->spans += kept;
 	w->witnessed += fminf(s->usual, c.asked);
 	w->first_ms = s->at_ms;
+	if (w->span_count < LASTING_SPANS)
+		add(&w->newest, &s->counts, 1);
 	if (!w->span_count++)
 		w->is_ongoing = is_short(&s->counts);
 	if (!is_short(&c))
@@ -285,6 +290,16 @@ static float loss_evidence(const struct window *w)
 	return usual - served + (served > 0 ? served * logf(served / usual) : 0);
 }
 
+/* Do the newest flows fare clearly better than those of the whole window? */
+static bool has_risen(const struct window *w)
+{
+	float served = w->newest.served - w->newest.late,
+	      share = w->counts.served / w->counts.asked;
+
+	return served > RISEN * share * w->newest.asked &&
+	       divergence(served, MAX(w->newest.asked, served), share) >= RISE_EVIDENCE;
+}
+
 static struct verdict_share describe(const struct window *w, float expected, uint64_t now_ms)
 {
 	const struct verdict_counts *c = &w->counts;
@@ -296,7 +311,7 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 		.expected = expected,
 		.since_ms = w->first_ms,
 		.is_lasting = w->short_spans >= LASTING_SPANS &&
-			      (!c->served || (w->is_mixed && w->is_ongoing)) &&
+			      (!c->served || (w->is_mixed && w->is_ongoing && !has_risen(w))) &&
 			      w->last_short_ms - w->first_ms >= LASTING_MS &&
 			      now_ms - w->last_short_ms <= PAUSE_MS,
 		.is_slow = 2 * c->late > c->served,

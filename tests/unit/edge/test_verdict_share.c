@@ -429,6 +429,19 @@ static void test_clients_soon_return_from_a_maintenance_page_although_junk_goes_
 	assert_in_range(seconds / runs, 0, 45);
 }
 
+static void test_clients_that_return_amid_junk_fail_no_backend(void **state)
+{
+	const struct scene s = {REAL(20, 8), {STRANGERS(20, 8), JUNK}};
+
+	(void)state;
+	for (long seed = 0; seed < 4 * seeds(); seed++) {
+		begin(&s, "nf", seed);
+		(void)world_run(20, none, s.other);
+		if (world_run(8, s.real, s.other).faults)
+			fail_msg("seed %ld: a backend has a fault", seed);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -457,6 +470,7 @@ int main(void)
 			test_chance_and_yielded_flows_rarely_make_added_flows_look_like_a_loss),
 		cmocka_unit_test(
 			test_clients_soon_return_from_a_maintenance_page_although_junk_goes_on),
+		cmocka_unit_test(test_clients_that_return_amid_junk_fail_no_backend),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
