@@ -22,6 +22,7 @@
 #define SIBLING_SHARE_CLEAN 0.9f /* of the expected share; siblings that serve less may get junk */
 #define STANDBY_BELOW                                                                              \
 	0.6f /* of the expected share; a port that serves more is better than a maintenance page */
+#define SHARE_WITH_JUNK 0.8f
 #define SHARE_TYPICAL 0.9f   /* stands for the past of a port that has none */
 #define LEGACY_TYPICAL 0.75f /* of a failed sibling's share; long polls make short samples vary */
 /* The less the port's own past says, the more evidence the siblings must give. */
@@ -29,7 +30,7 @@
 #define EVIDENCE_WITHOUT_LOSS 10.0f
 #define EVIDENCE_OF_MANY 20.0f /* after such a fall, one sibling that serves all flows suffices */
 #define STANDBY_LOSS_EVIDENCE 3.0f /* a maintenance page would confirm any chance loss */
-#define STUCK_LOSS_EVIDENCE 5.0f   /* no sibling confirms this loss */
+#define SURE_LOSS_EVIDENCE 5.0f	   /* such a loss needs no sibling to confirm it */
 
 void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct model_comparison *c,
 			  struct verdict_relation relation)
@@ -107,7 +108,7 @@ static bool has_lost_clients(const struct verdict_port *p)
 {
 	const struct verdict_share *s = &p->share;
 
-	if (p->fault || p->sibling.has_failed)
+	if (p->fault || s->is_inherited)
 		return true;
 	if (s->shortfall == VERDICT_SHARE_LOW)
 		return s->is_witnessed && !p->past.was_diluted && !p->history->longest_wait_ms;
@@ -190,6 +191,7 @@ void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 		c->alike_ms = now_ms;
 		c->alike_count = p->sibling.count;
 	}
+	p->proof.is_tentative &= p->sibling.peer_share_max < LEGACY_TYPICAL * p->proof.expected;
 	if (!p->share.shortfall)
 		return;
 	if (!p->sibling.is_serving && p->sibling.count)
@@ -248,7 +250,7 @@ static bool is_comparison_stuck(const struct verdict_port *p)
 	const struct verdict_comparison *c = &p->comparison;
 
 	return c->is_yielding && p->history->asked_ms < c->end_ms && p->sibling.share_count &&
-	       has_untried_sibling(p) && p->share.loss_evidence >= STUCK_LOSS_EVIDENCE;
+	       has_untried_sibling(p) && p->share.loss_evidence >= SURE_LOSS_EVIDENCE;
 }
 
 bool verdict_is_below_past(const struct verdict_port *p)
@@ -270,8 +272,8 @@ bool verdict_is_below_past(const struct verdict_port *p)
 static bool counts_standby(const struct verdict_port *p)
 {
 	const struct verdict_share *s = &p->share;
-	bool may_be_chance = s->has_fallen && s->served && !p->sibling.has_failed &&
-			     !s->is_inherited && s->loss_evidence < STANDBY_LOSS_EVIDENCE;
+	bool may_be_chance = s->has_fallen && s->served && !s->is_inherited &&
+			     s->loss_evidence < STANDBY_LOSS_EVIDENCE;
 
 	return has_lost_clients(p) && !may_be_chance;
 }
@@ -307,6 +309,17 @@ bool verdict_is_below_siblings(const struct verdict_port *p)
 		return false;
 	return s->is_lasting &&
 	       evidence >= (s->is_loss && !is_diluted ? EVIDENCE_WITH_LOSS : EVIDENCE_WITHOUT_LOSS);
+}
+
+bool verdict_is_tentative(const struct verdict_port *p)
+{
+	const struct verdict_share *s = &p->share;
+	bool may_be_chance = s->loss_evidence < SURE_LOSS_EVIDENCE;
+
+	if (!p->sibling.has_standby)
+		return s->served && may_be_chance;
+	/* A standby cannot confirm the fault later, so there must be a sign of junk. */
+	return s->expected < SHARE_WITH_JUNK && (may_be_chance || (!s->served && !s->is_witnessed));
 }
 
 bool verdict_has_alternative(const struct verdict_port *p, uint64_t now_ms)

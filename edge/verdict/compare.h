@@ -47,6 +47,8 @@ static inline bool verdict_serves_no_connection(const struct verdict_port *p)
 	return p->l4_proto == IPPROTO_TCP && p->share.has_fallen && p->share.is_lasting &&
 	       !p->share.served;
 }
+/* Could junk and a lull in clients explain the shortfall? Junk would fail the trials too, so such a fault must expire. */
+bool verdict_is_tentative(const struct verdict_port *p);
 /* Does a sibling do better than the faulty port, or might one that has had no flows? */
 bool verdict_has_alternative(const struct verdict_port *p, uint64_t now_ms);
 

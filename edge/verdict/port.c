@@ -30,6 +30,7 @@
 #define REMEMBERED_MS                                                                              \
 	1500u /* of a shortfall join the past, so each false alarm makes the next less likely */
 #define ACCEPTED_MS 300000u /* then a lower share that no sibling beats is the usual one */
+#define TENTATIVE_MS 40000u /* four times as long whenever the fault returns within that time */
 
 /* ---- clients */
 
@@ -282,11 +283,12 @@ static void end_fault_if_over(struct verdict_port *p, uint64_t now_ms)
 {
 	bool is_accepted = p->proof.share && now_ms > p->proof.at_ms + ACCEPTED_MS &&
 			   !verdict_has_alternative(p, now_ms);
+	uint64_t end_ms =
+		MIN(p->trial_ms + TRIAL_SPAN_MS, p->proof.is_tentative ? p->expiry_ms : UINT64_MAX);
 
 	if (is_accepted)
 		*p->history = (struct verdict_history){0};
-	if (is_accepted || (p->trial_ms && now_ms > p->trial_ms + TRIAL_SPAN_MS) ||
-	    (p->proof.at_ms && serves_again(p)))
+	if (is_accepted || (p->trial_ms && now_ms > end_ms) || (p->proof.at_ms && serves_again(p)))
 		verdict_port_clear(p);
 }
 
@@ -436,6 +438,9 @@ void verdict_port_clear(struct verdict_port *p)
 {
 	if (p->fault)
 		restart_share(p, 0);
+	/* The fault may have ended without a reply, so the next comparison must not wait. */
+	if (p->proof.at_ms)
+		p->comparison = (struct verdict_comparison){0};
 	p->silence = (struct verdict_silence){0};
 	p->proof = (struct verdict_proof){0};
 	p->comparison.alike_ms = 0;
@@ -446,9 +451,11 @@ void verdict_port_clear(struct verdict_port *p)
 
 static void begin_fault(struct verdict_port *p, uint64_t now_ms)
 {
+	bool has_returned = p->fault_ms && now_ms - p->expiry_ms < TENTATIVE_MS;
 	const struct verdict_share s = p->share;
 
 	restart_share(p, s.shortfall ? s.since_ms + REMEMBERED_MS : p->silence.since_ms ?: now_ms);
+	p->expiry_ms = now_ms + (has_returned ? 4 * (p->expiry_ms - p->fault_ms) : TENTATIVE_MS);
 	p->fault_ms = now_ms;
 	if (s.shortfall == VERDICT_SHARE_FELL)
 		p->legacy = s.expected;
@@ -470,6 +477,7 @@ void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, 
 					       .share = s->served / s->asked,
 					       .expected = s->expected,
 					       .is_by_past = verdict_is_below_past(p),
+					       .is_tentative = verdict_is_tentative(p),
 					       .is_weak = !s->served && p->sibling.has_standby &&
 							  !p->sibling.peer_share_max,
 					       .waiting = may_be_slow ? s->asked - s->served : 0};

@@ -135,10 +135,11 @@ struct verdict_port {
 	uint64_t examine_ms; /* no examination begins earlier */
 
 	enum fault fault;
-	uint64_t fault_ms; /* when it began */
-	float legacy;	   /* the share that was expected of the port then */
-	bool is_confirmed; /* for certain, or repeatedly and without relying on clients */
-	uint64_t trial_ms; /* when clients are to try it again; 0 = examinations suffice */
+	uint64_t fault_ms;  /* when it began */
+	uint64_t expiry_ms; /* of a tentative proof */
+	float legacy;	    /* the share that was expected of the port then */
+	bool is_confirmed;  /* for certain, or repeatedly and without relying on clients */
+	uint64_t trial_ms;  /* when clients are to try it again; 0 = examinations suffice */
 	uint32_t trial_wait_ms;
 	struct verdict_proof proof;
 };

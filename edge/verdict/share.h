@@ -101,7 +101,8 @@ struct verdict_proof {
 	uint64_t at_ms; /* 0 = the fault had none */
 	float share, expected;
 	bool is_by_past;
-	bool is_weak;  /* only strangers have failed, and only a standby has served them */
+	bool is_tentative; /* junk and a lull in clients could explain it */
+	bool is_weak;	   /* only strangers have failed, and only a standby has served them */
 	float waiting; /* unserved flows whose late replies would show that the port was only slow */
 };
 

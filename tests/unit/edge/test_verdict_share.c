@@ -442,6 +442,35 @@ static void test_clients_that_return_amid_junk_fail_no_backend(void **state)
 	}
 }
 
+static void test_junk_that_outnumbers_the_clients_keeps_no_primary_out(void **state)
+{
+	const struct scene s = {REAL(2, 8), {STRANGERS(20, 8), JUNK}};
+
+	(void)state;
+	for (long seed = 0; seed < 2 * seeds(); seed++) {
+		begin(&s, seed % 2 ? "nm" : "nnm", seed);
+		(void)world_run(20, none, s.other);
+		(void)world_run(50, s.real, s.other);
+		if (world.app[0].verdict.fault || world.app[1].verdict.fault)
+			fail_msg("seed %ld: a primary has not returned", seed);
+	}
+}
+
+static void test_a_hang_that_looks_like_junk_is_proved_again_ever_less_often(void **state)
+{
+	const struct scene s = {REAL(2, 8), {STRANGERS(20, 8), .bytes = BYTES}};
+	struct counts c;
+
+	(void)state;
+	for (long seed = 0; seed < seeds(); seed++) {
+		begin(&s, "Ns", seed);
+		world_set_loss(1);
+		c = world_run(600, none, s.other);
+		assert_in_range(c.faults, 1, 3);
+		assert_in_range(c.lost, 0, c.asked / 20);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -471,6 +500,8 @@ int main(void)
 		cmocka_unit_test(
 			test_clients_soon_return_from_a_maintenance_page_although_junk_goes_on),
 		cmocka_unit_test(test_clients_that_return_amid_junk_fail_no_backend),
+		cmocka_unit_test(test_junk_that_outnumbers_the_clients_keeps_no_primary_out),
+		cmocka_unit_test(test_a_hang_that_looks_like_junk_is_proved_again_ever_less_often),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
