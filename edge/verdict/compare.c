@@ -8,7 +8,7 @@
 /* The period of comparisons doubles, so a one-way service or lasting junk causes ever fewer. */
 #define PERIOD_MIN_MS 60000u
 #define PERIOD_MAX_MS (24ul * 3600 * 1000)
-#define COMPARISON_MAX_MS 24000u /* while a candidate has had no flows and none serves */
+#define COMPARISON_MAX_MS 24000u /* while too few flows have come */
 /* An idle candidate needs a few flows a second to be compared, and so does the backend itself. */
 #define CANDIDATE_FLOWS_PER_S 4
 #define YIELD_MIN_PCT 2
@@ -118,10 +118,15 @@ static bool has_lost_clients(const struct verdict_port *p)
 
 /* If none of many flows has reached a candidate, their clients stay with this backend, and only other clients would move.
  * Added junk is no reason to wait for a second candidate. */
-static bool awaits_candidate(const struct verdict_port *p)
+static bool needs_more_flows(const struct verdict_port *p)
 {
+	const struct verdict_share *s = &p->share;
+
+	if (s->has_fallen && s->is_loss && s->asked < FUTILE_FLOWS &&
+	    verdict_share_evidence(s, sibling_share(p)))
+		return true;
 	return has_untried_sibling(p) && p->sibling.share_max < SIBLING_SHARE_MIN &&
-	       (p->sibling.share_count ? has_lost_clients(p) : p->share.asked < FUTILE_FLOWS);
+	       (p->sibling.share_count ? has_lost_clients(p) : s->asked < FUTILE_FLOWS);
 }
 
 static uint64_t fault_period_ms(const struct verdict_port *p)
@@ -198,7 +203,7 @@ void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 		c->idle_ms = now_ms;
 	if (is_comparison_due(p, now_ms))
 		begin_comparison(c, now_ms);
-	else if (now_ms < c->end_ms && awaits_candidate(p))
+	else if (now_ms < c->end_ms && needs_more_flows(p))
 		c->end_ms = MIN(MAX(c->end_ms, now_ms + COMPARISON_MS / 2),
 				c->began_ms + COMPARISON_MAX_MS);
 	c->shortfall_ms = now_ms;

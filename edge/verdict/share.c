@@ -251,7 +251,7 @@ static float expected_share(const struct verdict_history *h, const struct window
 		return 0;
 	/* A short past shows that the port serves, but not how well. */
 	if (10 * prompt >= c->served)
-		return fminf(prompt / (w->counts.served ? asked + 2 : asked),
+		return fminf(prompt / (w->counts.served ? asked + 1 : asked),
 			     preceding_share(h, w->span_count));
 	if (w->counts.served || now_ms < h->asking_ms + h->longest_wait_ms + PAUSE_MS)
 		return 0;
@@ -265,10 +265,12 @@ static bool may_have_polls(const struct window *w)
 	return 10 * prompt >= w->before.served && prompt < SHARE_NEVER * w->before.asked;
 }
 
-/* A brief past may be one burst, so it predicts at most twice its own flows. */
+/* A brief past may be one burst, so it predicts only a small multiple of its own flows. */
 static float served_at_former_rate(const struct window *w, float seconds)
 {
-	return w->before.served / fmaxf(MAX(w->before.seconds, 1), seconds / 2) * seconds;
+	float past_s = MAX(w->before.seconds, 1);
+
+	return w->before.served * fminf(seconds / past_s, MAX(past_s, 2));
 }
 
 /* How many flows the port would have served in the window at its former rate. Pauses lower that rate only for a port that
@@ -342,15 +344,19 @@ static bool reaches_prompt_reply(const struct verdict_history *h, const struct w
 	       (w->span_count < h->span_count && before->counts.served > before->counts.late);
 }
 
-/* If far more flows come than before, the additional ones may be junk. Only the former number is then expected to be served,
+/* If more flows come than chance explains, the additional ones may be junk. Only the former number is then expected to be served,
  * unless they come from a failed sibling. */
 static struct verdict_share describe_fall(const struct verdict_history *h, const struct window *w,
 					  uint64_t now_ms)
 {
 	float expected = expected_share(h, w, now_ms);
 	float beside_junk = MAX(served_before(w) / w->counts.asked, w->legacy);
-	struct verdict_share s =
-		describe(w, beside_junk < RESTORED * expected ? beside_junk : expected, now_ms);
+	float usual = w->before.asked / MAX(w->before.seconds, 1) * w->counts.seconds;
+	bool is_plain_loss =
+		w->counts.asked < usual + 2 * sqrtf(usual) && loss_evidence(w) >= LOSS_EVIDENCE;
+	struct verdict_share s = describe(
+		w, beside_junk < RESTORED * expected && !is_plain_loss ? beside_junk : expected,
+		now_ms);
 
 	s.has_more_flows = s.expected < expected;
 	s.is_loss = s.evidence >= DOUBT_EVIDENCE;

@@ -471,6 +471,20 @@ static void test_a_hang_that_looks_like_junk_is_proved_again_ever_less_often(voi
 	}
 }
 
+static void test_a_loss_of_80_percent_is_mostly_found_within_15_rare_flows(void **state)
+{
+	const struct scene s = {REAL(1, 8)};
+	unsigned found = 0;
+
+	(void)state;
+	for (long seed = 0; seed < 100; seed++) {
+		begin(&s, seed % 2 ? "Ns" : "Nf", seed);
+		world_set_loss(0.8);
+		found += world_run(15, s.real, none).faults != 0;
+	}
+	assert_in_range(found, 80, 100);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -502,6 +516,7 @@ int main(void)
 		cmocka_unit_test(test_clients_that_return_amid_junk_fail_no_backend),
 		cmocka_unit_test(test_junk_that_outnumbers_the_clients_keeps_no_primary_out),
 		cmocka_unit_test(test_a_hang_that_looks_like_junk_is_proved_again_ever_less_often),
+		cmocka_unit_test(test_a_loss_of_80_percent_is_mostly_found_within_15_rare_flows),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
