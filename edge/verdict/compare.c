@@ -28,6 +28,8 @@
 /* The less the port's own past says, the more evidence the siblings must give. */
 #define EVIDENCE_WITH_LOSS 6.0f
 #define EVIDENCE_WITHOUT_LOSS 10.0f
+#define EVIDENCE_OF_PARTIAL                                                                        \
+	9.0f /* by the past; a run of long polls here is a lucky run for the siblings */
 #define EVIDENCE_OF_MANY 20.0f /* after such a fall, one sibling that serves all flows suffices */
 #define STANDBY_LOSS_EVIDENCE 3.0f /* a maintenance page would confirm any chance loss */
 #define SURE_LOSS_EVIDENCE 5.0f	   /* such a loss needs no sibling to confirm it */
@@ -306,6 +308,8 @@ bool verdict_is_below_siblings(const struct verdict_port *p)
 	evidence = verdict_share_evidence(s, sibling_share(p));
 	if (p->fault)
 		return evidence > 0;
+	if (s->has_fallen && s->served && s->evidence < EVIDENCE_OF_PARTIAL)
+		return false;
 	/* Pinned junk reaches no sibling, so it must have gone on while the siblings served. */
 	if (p->is_pinned && !s->is_witnessed && p->history->asked_ms <= p->comparison.idle_ms)
 		return false;

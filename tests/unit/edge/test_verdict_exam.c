@@ -365,6 +365,19 @@ static void test_a_reply_in_the_span_after_its_request_delays_no_fault(void **st
 	assert_true(verdict_falls_short(&port));
 }
 
+static void test_lucky_siblings_do_not_make_a_run_of_long_polls_a_loss(void **state)
+{
+	(void)state;
+	begin_shortfall(0);
+	add_busy_sibling();
+	assert_true(verdict_is_below_siblings(&port));
+	port.share.has_fallen = true;
+	port.share.asked = 12;
+	port.share.served = 1;
+	port.share.evidence = verdict_share_evidence(&port.share, 0.62f);
+	assert_false(verdict_falls_short(&port));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -391,6 +404,7 @@ int main(void)
 		cmocka_unit_test(test_late_polls_do_not_hide_that_only_syns_pass),
 		cmocka_unit_test(test_an_answer_to_another_address_does_not_overrule_the_clients),
 		cmocka_unit_test(test_a_reply_in_the_span_after_its_request_delays_no_fault),
+		cmocka_unit_test(test_lucky_siblings_do_not_make_a_run_of_long_polls_a_loss),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
