@@ -7,6 +7,7 @@
 #define ACKED_MS 1500u	     /* a kernel that gets requests has acknowledged one within this time */
 #define UNREACHABLE_MS 4000u /* the kernel reports an address that it cannot resolve every 3 s */
 #define DATAGRAM_BYTES 2304u /* at most, as a socket's queue counts an ordinary datagram */
+#define DATAGRAM_MIN_BYTES 512u
 #define NOTHING ((struct verdict_finding){0})
 #define UNDECIDED ((struct verdict_finding){.is_undecided = true})
 #define MEASURED(what) ((struct verdict_finding){.fault = (what)})
@@ -81,8 +82,10 @@ static bool is_stalled(const struct verdict_port *p, const struct verdict_exam *
 	/* Replies to earlier long polls count as served, but the queue then keeps every new connection. */
 	bool has_accepted = p->round.has_served &&
 			    x->queued < x->queued_before + p->round.sign[DP_SIGN_ACCEPTED];
-	bool has_read =
-		p->l4_proto == IPPROTO_TCP ? has_accepted : p->round.sign[DP_SIGN_REPLY] != 0;
+	bool has_drained = is_single(p) && !x->drops && x->queued <= DATAGRAM_BYTES &&
+			   p->round.sign[DP_SIGN_REQUEST] > DATAGRAM_BYTES / DATAGRAM_MIN_BYTES;
+	bool has_read = p->l4_proto == IPPROTO_TCP ? has_accepted
+						   : p->round.sign[DP_SIGN_REPLY] || has_drained;
 
 	if (!x->queued_before || x->queued < x->queued_before || has_read)
 		return false;

@@ -378,6 +378,20 @@ static void test_lucky_siblings_do_not_make_a_run_of_long_polls_a_loss(void **st
 	assert_false(verdict_falls_short(&port));
 }
 
+static void test_one_waiting_datagram_of_many_is_no_stalled_queue(void **state)
+{
+	struct verdict_exam exam = {ARRIVES, .queued_before = 832, .queued = 832,
+				    .send_errors = 16};
+
+	(void)state;
+	begin_shortfall(UDP);
+	port.share.served = 0;
+	port.round.sign[DP_SIGN_REQUEST] = 16;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_REPLY_LOST);
+	exam.queued += 16 * 832;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_STALLED);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -405,6 +419,7 @@ int main(void)
 		cmocka_unit_test(test_an_answer_to_another_address_does_not_overrule_the_clients),
 		cmocka_unit_test(test_a_reply_in_the_span_after_its_request_delays_no_fault),
 		cmocka_unit_test(test_lucky_siblings_do_not_make_a_run_of_long_polls_a_loss),
+		cmocka_unit_test(test_one_waiting_datagram_of_many_is_no_stalled_queue),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
