@@ -316,7 +316,7 @@ fault(
     # The repair begins with the port, which would otherwise drop the larger replies.
     link(APP, "eth0", "mtu 1280", "mtu 1500"),
     link(NODE, "{id}", "mtu 1280", "mtu 1500"),
-    request_bytes=1300,
+    request_bytes=1260,  # With quic=on, a larger reply can exceed the MTU of the mesh.
     outage_s=DETOUR_S,  # The clients learn the path MTU from their first datagrams.
     has_container_id=True,
     needs="place=container watch=cgroup any-container=default old=none vip=own"
