@@ -26,6 +26,15 @@ KNOWN = [
         and case.fault.ends
         and has_old_worker(case),
     ),
+    Known(
+        "that relay's backend then stays unusable during deploys",
+        "step: .* never showed the usable backends",
+        lambda case: case.has("place=proxy fault=deploys|deploys-two-protocols")
+        and "udp" in case.service.protocols
+        and any(
+            b.failing and b.node.name in case.mesh.old for b in case.service.present()
+        ),
+    ),
 ]
 
 
