@@ -251,10 +251,10 @@ static void exam_begin(struct own_backend *o, struct own_port *p, uint64_t now_m
 		add_source(x, &r->past.stranger);
 	if (r->l4_proto == IPPROTO_UDP || verdict_port_knows(r, &r->silence.witness))
 		add_source(x, &r->silence.witness);
+	if (r->sibling.has_failed && !r->past.answered_ms)
+		add_source(x, &r->sibling.client);
 	for (size_t i = 0; i < VERDICT_CLIENTS; i++)
 		add_source(x, &r->past.known[i]);
-	if (r->sibling.has_failed)
-		add_source(x, &r->sibling.client);
 	add_source(x, agent_path_vip(o));
 	add_source(x, &r->sibling.client);
 	add_source(x, &r->silence.asker);

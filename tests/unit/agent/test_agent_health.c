@@ -399,6 +399,22 @@ static void test_tick_when_inspections_are_scarce_then_backends_take_turns(void 
 	node_stop(*state);
 }
 
+static void test_exam_when_an_heir_has_served_nobody_then_the_siblings_client_is_first(void **state)
+{
+	struct own_port *p;
+
+	begin(*state, 1, MODEL_CHECK_NONE);
+	p = own(8001)->port;
+	p->record.fault = FAULT_BLOCKED;
+	p->record.sibling.has_failed = true;
+	assert_int_equal(ip_parse("203.0.113.7", &p->record.sibling.client), 0);
+	verdict_port_admits(&p->record, agent_path_vip(own(8001)));
+	current->agent->backends->inspections_left = 1;
+	agent_exam_tick(own(8001), p, now_ms);
+	assert_true(ip_equal(p->exam->source, &p->record.sibling.client));
+	node_stop(*state);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -414,6 +430,7 @@ int main(void)
 		CASE(test_watch_when_group_was_never_seen_then_only_what_was_known_counts),
 		CASE(test_watch_when_ports_and_checks_vary_then_the_one_that_says_most),
 		CASE(test_tick_when_inspections_are_scarce_then_backends_take_turns),
+		CASE(test_exam_when_an_heir_has_served_nobody_then_the_siblings_client_is_first),
 	};
 
 	return cmocka_run_group_tests_name("agent_health", tests, setup_net, NULL);
