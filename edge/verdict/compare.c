@@ -17,6 +17,7 @@
 /* With a fault, the period is the fault's age. It bounds how long a repaired candidate stays unused. */
 #define FAULT_PERIOD_MIN_MS 15000u
 #define FAULT_PERIOD_MAX_MS 120000u
+#define BETTER_MS 15000u /* outlasts the dip that a run of junk makes in a sibling's share */
 #define SIBLING_MARGIN 1.15f
 #define SIBLING_SHARE_MIN 0.5f	 /* siblings that serve less get junk, and prove only a silence */
 #define SIBLING_SHARE_CLEAN 0.9f /* of the expected share; siblings that serve less may get junk */
@@ -194,7 +195,9 @@ void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 
 	p->share = judge_share(p, now_ms);
 	p->past.was_diluted |= p->share.has_fallen && !p->share.is_loss;
-	if (p->fault && !has_untried_sibling(p) && !has_better_sibling(p)) {
+	if (p->fault && has_better_sibling(p))
+		c->better_until_ms = now_ms + BETTER_MS;
+	if (p->fault && !has_untried_sibling(p) && now_ms >= c->better_until_ms) {
 		c->alike_ms = now_ms;
 		c->alike_count = p->sibling.count;
 	}
@@ -337,7 +340,7 @@ bool verdict_has_alternative(const struct verdict_port *p, uint64_t now_ms)
 	bool were_alike = c->alike_ms && p->sibling.count <= c->alike_count &&
 			  now_ms < c->alike_ms + fault_period_ms(p) + COMPARISON_MS;
 
-	if (has_better_sibling(p))
+	if (has_better_sibling(p) || now_ms < c->better_until_ms)
 		return true;
 	/* The siblings of a one-way service never serve, so it suffices that they have no fault. */
 	if (!p->past.answered_ms && !p->proof.at_ms && !p->sibling.has_failed)

@@ -443,7 +443,7 @@ void verdict_port_clear(struct verdict_port *p)
 		p->comparison = (struct verdict_comparison){0};
 	p->silence = (struct verdict_silence){0};
 	p->proof = (struct verdict_proof){0};
-	p->comparison.alike_ms = 0;
+	p->comparison.alike_ms = p->comparison.better_until_ms = 0;
 	p->fault = FAULT_NONE;
 	p->is_confirmed = false;
 	p->trial_ms = p->trial_wait_ms = 0;

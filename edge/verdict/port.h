@@ -108,9 +108,10 @@ struct verdict_port {
 		uint64_t shortfall_ms; /* when there last was one */
 		uint64_t idle_ms;      /* when last no sibling was serving */
 		uint64_t alike_ms; /* when all siblings last did no better than the faulty port */
-		bool is_yielding;  /* it has asked for a candidate */
-		uint8_t yield_pct; /* of its flows */
-		uint32_t alike_count; /* their number */
+		uint64_t better_until_ms; /* a sibling counts as better until then */
+		bool is_yielding;	  /* it has asked for a candidate */
+		uint8_t yield_pct;	  /* of its flows */
+		uint32_t alike_count;	  /* their number */
 	} comparison;
 	struct verdict_silence {
 		uint64_t since_ms, asked_ms;

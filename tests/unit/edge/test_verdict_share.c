@@ -485,6 +485,22 @@ static void test_a_loss_of_80_percent_is_mostly_found_within_15_rare_flows(void 
 	assert_in_range(found, 80, 100);
 }
 
+static void test_a_run_of_junk_at_the_heir_sends_no_clients_back(void **state)
+{
+	const struct scene s = {REAL(2, 8), {STRANGERS(1, 8), JUNK}};
+	struct counts c;
+
+	(void)state;
+	for (long seed = 0; seed < 2 * seeds(); seed++) {
+		begin(&s, "Nf", seed);
+		world_set_loss(0.8);
+		(void)world_run(20, s.real, none);
+		c = world_run(200, s.real, s.other);
+		if (8 * c.lost > c.asked)
+			fail_msg("seed %ld: %u of %u flows are lost", seed, c.lost, c.asked);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -517,6 +533,7 @@ int main(void)
 		cmocka_unit_test(test_junk_that_outnumbers_the_clients_keeps_no_primary_out),
 		cmocka_unit_test(test_a_hang_that_looks_like_junk_is_proved_again_ever_less_often),
 		cmocka_unit_test(test_a_loss_of_80_percent_is_mostly_found_within_15_rare_flows),
+		cmocka_unit_test(test_a_run_of_junk_at_the_heir_sends_no_clients_back),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
