@@ -14,6 +14,11 @@ def has_old_worker(case):
 
 KNOWN = [
     Known(
+        "with local=prefer and dial 0, a worker of the last release hands nothing over",
+        "step: the service does not work before the fault",
+        lambda case: case.has("old=first local=prefer dial=fra:0 max-conns=4"),
+    ),
+    Known(
         "on a worker of the last release, a flood evicts UDP flows that await a reply",
         "promise 8: poll without a cause|promise 10: a reply from",
         lambda case: case.has("protocol=udp flood=yes") and has_old_worker(case),
