@@ -536,7 +536,7 @@ void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found,
 	/* Just after a repair, the probes pass but no client has been answered yet. */
 	if (p->is_confirmed && found.needs_clients && found.fault != p->fault)
 		found = (struct verdict_finding){0};
-	if (p->round.sign[DP_SIGN_OPENED] > 1 && !p->round.sign[DP_SIGN_ACCEPTED])
+	if (p->round.sign[DP_SIGN_OPENED] > 1 + p->round.sign[DP_SIGN_ACCEPTED] * 5 / 4)
 		p->past.unaccepted_ms = now_ms;
 	if (found.stop) {
 		p->past.stop = found.stop;

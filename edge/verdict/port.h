@@ -67,7 +67,7 @@ struct verdict_port {
 		uint64_t requested_ms, refused_ms;
 		uint64_t unreachable_ms; /* the kernel has found no way for a request */
 		uint64_t accepted_ms;	 /* a new flow has got its first answer */
-		uint64_t unaccepted_ms;	 /* no new flow of an examination has got one */
+		uint64_t unaccepted_ms;	 /* many new flows of an examination have got none */
 		uint64_t replied_ms;	 /* the application has answered, and not only its kernel */
 		uint64_t stop_ms;
 		enum fault stop;    /* of the latest finding that had one */

@@ -392,6 +392,22 @@ static void test_one_waiting_datagram_of_many_is_no_stalled_queue(void **state)
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_STALLED);
 }
 
+static void test_an_allow_list_explains_the_shortfall_after_its_strangers_have_left(void **state)
+{
+	const struct verdict_exam exam = {ARRIVES};
+
+	(void)state;
+	begin_shortfall(0);
+	add_busy_sibling();
+	port.share.is_witnessed = false;
+	port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
+	port.round.sign[DP_SIGN_OPENED] = 13;
+	port.round.sign[DP_SIGN_ACCEPTED] = 7;
+	verdict_port_exam_end(&port, verdict_examine(&port, &exam, now_ms), now_ms);
+	port.round.sign[DP_SIGN_OPENED] = 7;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -420,6 +436,8 @@ int main(void)
 		cmocka_unit_test(test_a_reply_in_the_span_after_its_request_delays_no_fault),
 		cmocka_unit_test(test_lucky_siblings_do_not_make_a_run_of_long_polls_a_loss),
 		cmocka_unit_test(test_one_waiting_datagram_of_many_is_no_stalled_queue),
+		cmocka_unit_test(
+			test_an_allow_list_explains_the_shortfall_after_its_strangers_have_left),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
