@@ -262,7 +262,9 @@ class Oracle:
                 r
                 for r in lost(stream.between(case.calm_until))
                 if not outages.overlap(r.sent, r.sent + span_s)
-                and not any(r.sent - UNDER_WAY_S < t < r.sent + span_s for t in ends)
+                and not any(
+                    t - span_s < r.sent < max(t + UNDER_WAY_S, case.began) for t in ends
+                )
                 and not self._is_ordered_reset(r, span_s)
             ]
             if losses:
