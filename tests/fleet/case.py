@@ -137,8 +137,8 @@ class Case:
         stream = functools.partial(self.service.stream, region=region)
         hosts = [1] if self.has("clients=one") else range(1, CLIENTS + 1)
         per_s = self.mesh.preset.per_s or PER_S[self.values["rate"]]
-        # With distant regions, a faster client would really exceed its limit.
-        is_limited = self.has("announce=bgp clients=one max-client-conns=3")
+        # With distant regions or a busy CPU, a faster client really exceeds its limit.
+        is_limited = self.has("clients=one max-client-conns=3")
         per_s = per_s if region == HOME and not is_limited else min(per_s, 2)
         options = dict(verb=self._verb(), size=self.fault.request_bytes)
         self.streams += [stream(p, hosts, per_s, **options) for p in self.fault.ports]
