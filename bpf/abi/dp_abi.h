@@ -526,6 +526,7 @@ enum dp_flow_state {
 		512, /* a lookup has found its socket, so a later miss means that it is gone */
 	/* An outbound backend has begun this UDP flow from the service's port. No other worker is asked for it. */
 	DP_FLOW_CLAIMED = 1024,
+	DP_FLOW_READING = 2048, /* the application has kept its socket after its FIN */
 };
 
 /* dp_bport (ARRAY): TCP's 65,536 ports behind UDP's -> 1 + slot of a backend that listens there, 0 = none. Writer TC. */

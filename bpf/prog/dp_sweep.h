@@ -44,7 +44,7 @@ __noinline int dp_sweep_correct(struct __sk_buff *skb)
 		return 0;
 	if ((r->state & DP_FLOW_HAD_SOCKET) && dp_ago_s(r->seen_s) <= 1)
 		return 0;
-	found = dp_socket_state(skb, &w->rev_key, r);
+	found = dp_socket_state(skb, &w->rev_key, r, 0);
 	if (!found && dp_flow_is_abandoned(w, r))
 		found = DP_FLOW_LAPSED;
 	if (found & ~r->state)

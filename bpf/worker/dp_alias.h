@@ -17,6 +17,16 @@
 const volatile __u8 dp_placeholder[2][16]
 	__attribute__((aligned(8))) = {{DP_PLACEHOLDER4}, {DP_PLACEHOLDER6}};
 
+/* The address under which a backend sees the callers of this VIP that need an alias. */
+static __always_inline const void *dp_alias_addr(const void *vip_addr)
+{
+	struct dp_vip *vip = dp_vip_find(vip_addr);
+
+	if (vip && (dp_is_own_share(vip) || (vip->flags & DP_VIP_AMBIGUOUS)))
+		return (const void *)dp_placeholder[!dp_addr_is_v4(vip_addr)];
+	return vip_addr;
+}
+
 static __always_inline struct dp_alias *dp_alias_find(const struct dp_alias_key *key)
 {
 	struct dp_alias *open =
@@ -87,22 +97,19 @@ static __always_inline struct dp_pkt *dp_request_of(struct dp_work *w)
 __noinline int dp_alias_choose(struct __sk_buff *skb, __u32 is_hairpin)
 {
 	struct dp_work *w = dp_work_get();
-	struct dp_vip *vip = w ? dp_vip_find(w->pkt.dst) : 0;
 	const struct dp_pkt *p;
 
-	if (!w || !vip)
+	if (!w || !dp_vip_find(w->pkt.dst))
 		return -1;
 	p = dp_request_of(w);
 	__builtin_memset(&w->alias, 0, sizeof(w->alias));
-	dp_addr_copy(w->nat.addr, w->pkt.dst);
+	dp_addr_copy(w->nat.addr, is_hairpin ? w->pkt.dst : dp_alias_addr(w->pkt.dst));
 	if (is_hairpin) {
 		w->hop.cport_be = p->sport_be;
 		w->hop.bport_be = p->dport_be;
 		w->alias.ifindex = skb->ingress_ifindex;
 		if (bpf_skb_load_bytes(skb, 0, w->alias.macs, sizeof(w->alias.macs)))
 			return -1;
-	} else if (dp_is_own_share(vip) || (vip->flags & DP_VIP_AMBIGUOUS)) {
-		dp_addr_copy(w->nat.addr, (const void *)dp_placeholder[w->pkt.family == 6]);
 	}
 	if (w->pkt.frag == DP_FRAG_LATER)
 		return 0;

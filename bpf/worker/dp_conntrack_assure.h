@@ -167,7 +167,7 @@ __noinline enum dp_step dp_flow_prove(struct __sk_buff *skb)
 			return DP_IS_ORPHAN;
 		dp_return_confirmed(w, l->svc_idx, r->state);
 	}
-	out = dp_has_limit(l) ? dp_limit_confirm(skb) : DP_GO;
+	out = dp_has_limit(l) ? dp_limit_confirm(skb, w) : DP_GO;
 	if (out != DP_GO)
 		return out;
 	w->rev = *r;

@@ -221,22 +221,15 @@ __noinline int dp_flow_is_over(struct dp_work *w, const struct dp_flow_fwd *f,
 	return dp_ago_s(f->seen_s) > DP_DOUBT_S && dp_flow_is_superseded(w, l, r, is_assured);
 }
 
-/* A UDP flow that was silent may have moved, or lost its place. The result is as of dp_flow_here(). */
-static __always_inline enum dp_step dp_flow_resume(struct __sk_buff *skb, struct dp_work *w,
-						   const struct dp_local *l, struct dp_flow_fwd *f,
-						   __u32 is_assured)
+/* A UDP flow that was silent may have moved. The result is as of dp_flow_here(). */
+static __always_inline enum dp_step dp_flow_resume(struct dp_work *w, const struct dp_local *l,
+						   struct dp_flow_fwd *f)
 {
-	__s32 silent_s = dp_ago_s(f->seen_s);
-	enum dp_step out = DP_GO;
-
-	if (w->tunnel.seq && !dp_second_marks(w) && silent_s > DP_DOUBT_S &&
-	    !(f->state & DP_FLOW_CLAIMED)) {
-		w->choice.svc_idx = l->svc_idx;
-		out = dp_flow_doubt(w, f);
-	}
-	if (out == DP_GO && dp_has_limit(l) && is_assured && silent_s > DP_OPEN_UDP_S)
-		out = dp_limit_confirm(skb);
-	return out;
+	if (!w->tunnel.seq || dp_second_marks(w) || dp_ago_s(f->seen_s) <= DP_DOUBT_S ||
+	    (f->state & DP_FLOW_CLAIMED))
+		return DP_GO;
+	w->choice.svc_idx = l->svc_idx;
+	return dp_flow_doubt(w, f);
 }
 
 /* Updates the flow in dp_work.hop, whose forward entry is f. The result is as of dp_flow_here(). */
@@ -253,8 +246,8 @@ __noinline enum dp_step dp_flow_update(struct __sk_buff *skb, struct dp_flow_fwd
 	r = w && l ? dp_rev_of(w, l, f, is_assured) : 0;
 	if (!r || dp_flow_is_over(w, f, r, is_assured))
 		return DP_IS_STALE;
-	out = w->pkt.l4_proto == IPPROTO_TCP ? DP_GO : dp_flow_resume(skb, w, l, f, is_assured);
-	if (out != DP_GO)
+	out = w->pkt.l4_proto == IPPROTO_TCP ? DP_GO : dp_flow_resume(w, l, f);
+	if (out != DP_GO || dp_socket_ignores(skb, w, r))
 		return out;
 	is_current = dp_flow_is_current(w, f);
 	if (is_assured || (r->state & DP_FLOW_CLOSING)) /* otherwise r->proof is no stage */
@@ -366,8 +359,7 @@ __noinline enum dp_step dp_flow_away(void)
 	f = w ? dp_fwd_find(&w->fwd_key, &is_assured) : 0;
 	if (!f || dp_is_handover(w))
 		return DP_IS_STALE;
-	dp_flow_service(
-		w); /* its policies say for how long, and whether a suspect node may have it */
+	dp_flow_service(w); /* its policies decide whether the entry counts */
 	return dp_flow_is_in_doubt(f) ? dp_flow_doubted(w, f) : dp_flow_noted(w, f, is_assured);
 }
 

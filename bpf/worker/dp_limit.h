@@ -99,8 +99,8 @@ static __always_inline void dp_limit_release(const struct dp_work *w)
 /* A limit counts the open flows that the application has not closed. Outbound flows have a mark in their key. */
 static __always_inline int dp_limit_covers(const struct dp_flow_rev_key *key, __u32 state)
 {
-	return !(state & (DP_FLOW_FIN_OUT | DP_FLOW_CLOSING | DP_FLOW_LAPSED | DP_FLOW_DIRECT)) &&
-	       !key->pad[0];
+	return !(state & (DP_FLOW_CLOSING | DP_FLOW_LAPSED | DP_FLOW_DIRECT)) && !key->pad[0] &&
+	       (!(state & DP_FLOW_FIN_OUT) || (state & DP_FLOW_READING));
 }
 
 /* The flow has just got its place. Another CPU may have ended the flow before that, and found no place to return. */
@@ -237,19 +237,12 @@ __noinline int dp_limit_spares(struct __sk_buff *skb, struct dp_work *w)
 	       (w->pkt.dport_be == bpf_htons(443) && (head[0] & DP_QUIC_FIXED_BIT));
 }
 
-/* dp_work.pkt confirms or resumes the flow in dp_work.hop. DP_GO: the flow has a place; DP_IS_FULL: the connection is refused;
+/* dp_work.pkt confirms the flow dp_work.rev_key. DP_GO: the flow has a place; DP_IS_FULL: the connection is refused;
  * DP_IS_STALE: the UDP flow begins again, so that a sibling can take it. */
-/* Work: reads hop, pkt; changes count_key, rev_key. */
-__noinline enum dp_step dp_limit_confirm(struct __sk_buff *skb)
+static __always_inline enum dp_step dp_limit_confirm(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
-	struct dp_local *l = w ? dp_local_get(w->hop.slot) : 0;
-	enum dp_limit_answer answer;
+	enum dp_limit_answer answer = dp_limit_take(w->hop.slot, dp_limit_spares(skb, w));
 
-	if (!l)
-		return DP_GO;
-	dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
-	answer = dp_limit_take(w->hop.slot, dp_limit_spares(skb, w));
 	if (w->pkt.l4_proto != IPPROTO_TCP)
 		return answer ? DP_IS_STALE : DP_GO;
 	dp_limit_reserve(w->hop.slot, -1);

@@ -207,7 +207,7 @@ __noinline __u32 dp_syn_clock(struct __sk_buff *skb, struct dp_work *w)
 /* May a new flow take the port of the flow (rev_key, rev), which has not closed? The socket decides, where it can be seen. */
 static __always_inline int dp_outbound_yields(struct __sk_buff *skb, const struct dp_work *w)
 {
-	__u32 found = dp_socket_state(skb, &w->rev_key, &w->rev);
+	__u32 found = dp_socket_state(skb, &w->rev_key, &w->rev, 0);
 
 	return found ? found == DP_FLOW_LAPSED : !dp_rev_is_open(&w->rev, w->rev_key.l4_proto, 1);
 }
@@ -235,7 +235,7 @@ __noinline int dp_outbound_claim(struct __sk_buff *skb, __u32 block_lo, __u32 tr
 	stand = dp_outbound_holder();
 	/* A socket that has had one answer may wait for more. */
 	if (stand == DP_STAND_OVER && try >= DP_FREE_PORT_TRIES && w->pkt.l4_proto == IPPROTO_UDP &&
-	    dp_socket_state(skb, &w->rev_key, &w->rev) == DP_FLOW_HAD_SOCKET)
+	    dp_socket_state(skb, &w->rev_key, &w->rev, 0) == DP_FLOW_HAD_SOCKET)
 		return 0;
 	if (stand == DP_STAND_USED && try >= DP_CLOCK_TRIES && dp_outbound_yields(skb, w))
 		stand = DP_STAND_OVER;
@@ -249,7 +249,7 @@ __noinline int dp_outbound_claim(struct __sk_buff *skb, __u32 block_lo, __u32 tr
 		dp_fwd_drop(&w->fwd_key);
 	dp_outbound_key(&w->rev_key, &w->pkt, 1);
 	dp_outbound_fill(w, l, DP_FLOW_DIRECT); /* drains and affinity skip such flows */
-	w->rev.state |= dp_socket_state(skb, &w->rev_key, &w->rev);
+	w->rev.state |= dp_socket_state(skb, &w->rev_key, &w->rev, 0);
 	w->rev.proof = clock;
 	*(struct dp_flow_origin *)&w->fwd =
 		(struct dp_flow_origin){.slot = w->rev.slot,

@@ -7,7 +7,11 @@
 #ifndef DP_SOCKET_H
 #define DP_SOCKET_H
 
+#include "bpf/worker/dp_alias.h"
 #include "bpf/worker/dp_limit.h"
+
+#define DP_QUEUED_MAX_BYTES 65536u	     /* may wait between this program and the socket */
+#define DP_SOCKET_OUT_OF_SEQUENCE (1u << 31) /* a result that is no part of a flow's state */
 
 /* Names the socket that would get a packet from `remote` to `local`. Returns the size of the tuple. */
 static __always_inline __u32 dp_socket_name(struct bpf_sock_tuple *t, const void *remote,
@@ -25,50 +29,63 @@ static __always_inline __u32 dp_socket_name(struct bpf_sock_tuple *t, const void
 	return sizeof(t->ipv4);
 }
 
-/* dp_socket_state() for TCP. The request socket of a handshake counts too. `missing` is the result if there is no socket. */
+/* dp_socket_state() for TCP, or DP_FLOW_LAPSED for any miss. The request socket of a handshake counts too. */
 static __always_inline __u32 dp_socket_of_connection(struct __sk_buff *skb,
 						     struct bpf_sock_tuple *t, __u32 bytes,
-						     __u64 netns, __u32 missing)
+						     __u64 netns, const __be32 *seq_be)
 {
 	struct bpf_sock *sk = bpf_skc_lookup_tcp(skb, t, bytes, netns, 0);
-	__u32 state, device;
+	__u32 state, device, found = DP_FLOW_HAD_SOCKET;
+	struct bpf_tcp_sock *tcp;
 
 	if (!sk)
-		return missing;
+		return DP_FLOW_LAPSED;
 	state = sk->state;
 	device = sk->bound_dev_if;
 	barrier_var(device); /* the verifier refuses a load that is shared with a UDP socket */
+	tcp = seq_be ? bpf_tcp_sock(sk) : 0;
+	/* A reset may repeat the number of its sender's FIN. */
+	if (tcp && bpf_ntohl(*seq_be) + 1 - tcp->rcv_nxt > DP_QUEUED_MAX_BYTES)
+		found |= DP_SOCKET_OUT_OF_SEQUENCE;
 	bpf_sk_release(sk);
 	if (state == BPF_TCP_LISTEN || state == BPF_TCP_TIME_WAIT)
-		return missing;
-	return device ? 0 : DP_FLOW_HAD_SOCKET;
+		return DP_FLOW_LAPSED;
+	/* After close(2), the kernel shows this state as TIME_WAIT. */
+	if (state == BPF_TCP_FIN_WAIT2)
+		found |= DP_FLOW_READING;
+	return device ? 0 : found;
 }
 
-/* Returns DP_FLOW_HAD_SOCKET if the flow has a socket, DP_FLOW_LAPSED if the socket is gone, or 0 if that cannot be told. */
+/* Returns the bits that the flow's socket adds to its state: DP_FLOW_HAD_SOCKET and perhaps DP_FLOW_READING, DP_FLOW_LAPSED if the
+ * socket is gone, or 0 if that cannot be told. seq_be is the number of a client's reset, or NULL. */
 /* Work: none. */
 __noinline __u32 dp_socket_state(struct __sk_buff *skb, const struct dp_flow_rev_key *key,
-				 const struct dp_flow_rev *r)
+				 const struct dp_flow_rev *r, const __be32 *seq_be)
 {
 	struct dp_local *l = r ? dp_local_get(r->slot) : 0;
 	struct bpf_sock_tuple t __attribute__((aligned(8)));
+	__u32 found = DP_FLOW_LAPSED, bytes;
 	struct bpf_sock *sk;
-	__u32 missing, bytes, device;
-	__u64 netns;
 
 	if (!key || !l || (l->ifindex && !l->netns))
 		return 0;
-	missing = r->state & DP_FLOW_HAD_SOCKET ? DP_FLOW_LAPSED : 0;
-	netns = l->ifindex ? l->netns - 1 : BPF_F_CURRENT_NETNS;
-	bytes = dp_socket_name(&t, key->client, key->cport_be,
-			       dp_addr_is_zero(key->local) ? l->addr : key->local, key->bport_be);
-	if (key->l4_proto == IPPROTO_TCP)
-		return dp_socket_of_connection(skb, &t, bytes, netns, missing);
-	sk = bpf_sk_lookup_udp(skb, &t, bytes, netns, 0);
-	if (!sk)
-		return missing;
-	device = sk->bound_dev_if;
-	bpf_sk_release(sk);
-	return device ? 0 : DP_FLOW_HAD_SOCKET;
+	const __u64 netns = l->ifindex ? l->netns - 1 : BPF_F_CURRENT_NETNS;
+	const void *local = dp_addr_is_zero(key->local) ? l->addr : key->local;
+
+	bytes = dp_socket_name(&t, key->client, key->cport_be, local, key->bport_be);
+	if (key->l4_proto == IPPROTO_TCP) {
+		found = dp_socket_of_connection(skb, &t, bytes, netns, seq_be);
+	} else if ((sk = bpf_sk_lookup_udp(skb, &t, bytes, netns, 0))) {
+		found = sk->bound_dev_if ? 0 : DP_FLOW_HAD_SOCKET;
+		bpf_sk_release(sk);
+	}
+	/* A caller on this machine appears under an alias. */
+	if (found == DP_FLOW_LAPSED && key->l4_proto == IPPROTO_TCP && !key->pad[0]) {
+		bytes = dp_socket_name(&t, dp_alias_addr(r->vip), key->cport_be, local,
+				       key->bport_be);
+		found = dp_socket_of_connection(skb, &t, bytes, netns, seq_be);
+	}
+	return r->state & DP_FLOW_HAD_SOCKET ? found : found & ~DP_FLOW_LAPSED;
 }
 
 /* Looks for the socket of the new connection dp_work.rev_key, which may be gone before the first sweep. Returns DP_FLOW_HAD_SOCKET
@@ -78,7 +95,25 @@ static __always_inline __u32 dp_socket_first_look(struct __sk_buff *skb, const s
 {
 	if (r->state & (DP_FLOW_HAD_SOCKET | DP_FLOW_DIRECT | DP_FLOW_CLOSING))
 		return 0;
-	return dp_socket_state(skb, &w->rev_key, r) & DP_FLOW_HAD_SOCKET;
+	return dp_socket_state(skb, &w->rev_key, r, 0) & DP_FLOW_HAD_SOCKET;
+}
+
+/* Asks the socket about a client's packet that resets the connection, or follows the backend's FIN. Returns 1 for a reset that the
+ * backend's kernel will ignore. If the kernel takes it after all, the sweep misses the socket. */
+static __always_inline int dp_socket_ignores(struct __sk_buff *skb, const struct dp_work *w,
+					     struct dp_flow_rev *r)
+{
+	__be32 seq_be;
+
+	if (!(r->state & DP_FLOW_HAD_SOCKET))
+		return 0;
+	if (w->pkt.tcp_flags & DP_TCP_RST)
+		return !bpf_skb_load_bytes(skb, w->pkt.l4_off + offsetof(struct tcphdr, seq),
+					   &seq_be, sizeof(seq_be)) &&
+		       (dp_socket_state(skb, &w->rev_key, r, &seq_be) & DP_SOCKET_OUT_OF_SEQUENCE);
+	if ((r->state & DP_FLOW_FIN_OUT) && !(w->pkt.tcp_flags & DP_TCP_FIN))
+		dp_state_change(r, dp_socket_state(skb, &w->rev_key, r, 0) & DP_FLOW_READING, 0);
+	return 0;
 }
 
 #endif

@@ -16,6 +16,7 @@ static const struct guest {
 static const struct guest *g;
 static struct bf *b;
 static int listener, client;
+static uint32_t seq; /* of the next request */
 
 static void request(uint16_t port, uint8_t flags)
 {
@@ -25,6 +26,7 @@ static void request(uint16_t port, uint8_t flags)
 			      .dport = 80,
 			      .l4_proto = IPPROTO_TCP,
 			      .tcp_flags = flags,
+			      .seq = seq,
 			      .ack = 1};
 	struct bf_out out;
 
@@ -82,14 +84,19 @@ static void start(void **state)
 }
 
 /* The programs see no packet of this connection. */
-static void connect_client(void)
+static void connect_from(const char *addr)
 {
 	struct sockaddr_in6 name;
 	socklen_t bytes = sizeof(name);
 
-	client = guest_socket(SOCK_STREAM, g->client, SEEN);
+	client = guest_socket(SOCK_STREAM, addr, SEEN);
 	assert_int_equal(getsockname(listener, (struct sockaddr *)&name, &bytes), 0);
 	assert_int_equal(connect(client, (struct sockaddr *)&name, bytes), 0);
+}
+
+static void connect_client(void)
+{
+	connect_from(g->client);
 }
 
 static int accept_client(void)
@@ -165,6 +172,109 @@ static void test_socket_when_it_is_bound_to_a_device_then_a_miss_is_ignored(void
 	}
 }
 
+static void test_socket_when_it_has_a_local_callers_alias_then_it_is_found(void **state)
+{
+	for (g = guests; g < guests + 2; g++) {
+		start(state);
+		connect_from(g->vip);
+		handshake(SEEN);
+		assert_true(is_open_after(SEEN, 10));
+		abort_connection(accept_client());
+		assert_false(is_open_after(SEEN, 10));
+		close(listener);
+	}
+}
+
+static uint32_t places(void)
+{
+	struct dp_pulse p;
+
+	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_pulse"), &g->slot, &p), 0);
+	return p.limit.open;
+}
+
+/* Returns the server's socket of a connection that has a place. */
+static int start_limited(void **state)
+{
+	struct dp_local l = bf_local(g->slot);
+	int server;
+
+	start(state);
+	l.netns = 1;
+	l.max_conns = 5;
+	bf_set_local(b, g->slot, &l);
+	connect_client();
+	handshake(SEEN);
+	server = accept_client();
+	close(listener);
+	assert_int_equal(read(server, &(char){0}, 1), 1);
+	assert_int_equal(places(), 1);
+	return server;
+}
+
+static void set_tcp(int fd, int option, int value)
+{
+	assert_int_equal(setsockopt(fd, IPPROTO_TCP, option, &value, sizeof(value)), 0);
+}
+
+static void test_reset_when_it_is_out_of_sequence_then_the_connection_stays(void **state)
+{
+	static const struct {
+		int32_t ahead;
+		uint32_t places;
+	} rows[] = {{0, 0}, {-1, 0}, {3000, 0}, {-2, 1}, {100000, 1}, {INT32_MAX, 1}};
+
+	for (g = guests; g < guests + 2; g++)
+		for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+			int server = start_limited(state);
+			socklen_t bytes = sizeof(seq);
+
+			set_tcp(server, TCP_REPAIR, 1);
+			set_tcp(server, TCP_REPAIR_QUEUE, TCP_RECV_QUEUE);
+			assert_int_equal(
+				getsockopt(server, IPPROTO_TCP, TCP_QUEUE_SEQ, &seq, &bytes), 0);
+			seq += (uint32_t)rows[i].ahead;
+			request(SEEN, RST);
+			assert_int_equal(places(), rows[i].places);
+			if (rows[i].places) {
+				assert_true(is_open_after(SEEN, 1000));
+				respond(SEEN, ACK);
+			}
+			close(server);
+			close(client);
+		}
+}
+
+static void test_fin_when_the_application_still_reads_then_it_keeps_a_place(void **state)
+{
+	static const struct {
+		bool is_reading, is_client_silent;
+	} rows[] = {{true, true}, {true, false}, {false, true}, {false, false}};
+
+	for (g = guests; g < guests + 2; g++)
+		for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+			int server = start_limited(state);
+
+			assert_int_equal(
+				rows[i].is_reading ? shutdown(server, SHUT_WR) : close(server), 0);
+			assert_int_equal(read(client, &(char){0}, 1), 0);
+			set_tcp(client, TCP_QUICKACK, 1);
+			respond(SEEN, TH_FIN | ACK);
+			pass_time(b, 2);
+			if (rows[i].is_client_silent)
+				run_step(b, DP_SWEEP_REV, "dp_rev");
+			else
+				request(SEEN, ACK);
+			assert_int_equal(places(), rows[i].is_reading);
+			if (rows[i].is_reading)
+				close(server);
+			pass_time(b, 2);
+			run_step(b, DP_SWEEP_PLACES, "dp_places");
+			assert_int_equal(places(), 0);
+			close(client);
+		}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -172,6 +282,9 @@ int main(void)
 		cmocka_unit_test(test_socket_when_it_waits_or_idles_then_its_flow_stays_open),
 		cmocka_unit_test(test_socket_when_it_appears_late_then_the_first_reply_finds_it),
 		cmocka_unit_test(test_socket_when_it_is_bound_to_a_device_then_a_miss_is_ignored),
+		cmocka_unit_test(test_socket_when_it_has_a_local_callers_alias_then_it_is_found),
+		cmocka_unit_test(test_reset_when_it_is_out_of_sequence_then_the_connection_stays),
+		cmocka_unit_test(test_fin_when_the_application_still_reads_then_it_keeps_a_place),
 	};
 
 	return cmocka_run_group_tests(tests, bf_group_setup, bf_group_teardown);
