@@ -77,7 +77,7 @@ struct dp_trace {
 	struct dp_trace_try try[DP_TRACE_TRIES]; /* the row of the hash, then its substitutes */
 	__u64 backend_word;
 	__u32 backend_idx; /* who gets it, 0 = nobody */
-	__u32 prev_idx;	   /* previous owner of the row, 0 = none */
+	__u32 prev_idx;	   /* previous owner of the row, 0 = none; and DP_PREV_MORE */
 	__u8 node_addr[16];
 	__u32 node_idx;
 	__u32 node_flags;
@@ -119,6 +119,7 @@ DP_ASSERT_SIZE(struct dp_trace, 256);
 #define DP_TRACE_FROM_VIP 512u /* the source is a VIP: no worker begins a flow for it */
 #define DP_TRACE_BY_ID 1024u   /* the connection id decides, not the table */
 #define DP_TRACE_PASSES 0xffffffffu
+#define DP_PREV_MORE (1u << 31) /* the row has other former owners, which the worker is to ask */
 
 enum dp_trace_flow {
 	DP_TRACE_FLOW_NONE = 0,

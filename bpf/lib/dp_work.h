@@ -41,7 +41,6 @@ struct dp_choice {
 	__u32 backend_idx;
 	__u32 prev_idx; /* the row's previous owner, a backend index, 0 = none; and DP_PREV_MORE */
 };
-#define DP_PREV_MORE (1u << 31) /* the row has other former owners, which the worker is to ask */
 
 /* Where a search for a flow stands (dp_search.h). */
 struct dp_search {

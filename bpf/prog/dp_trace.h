@@ -34,7 +34,7 @@ static __always_inline void dp_trace_chosen(struct dp_trace *t, const struct dp_
 	t->steps |= DP_TRACE_OWNER;
 	t->backend_word = c->backend_word;
 	t->backend_idx = c->backend_idx;
-	t->prev_idx = c->prev_idx & ~DP_PREV_MORE;
+	t->prev_idx = c->prev_idx;
 	t->node_idx = DP_BE_NODE(c->backend_word);
 	if (!node)
 		return;

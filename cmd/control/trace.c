@@ -31,6 +31,11 @@ struct question {
 #define BACKENDS_MAX                                                                               \
 	(DP_TRACE_TRIES + 4) /* owners of rows, previous, chosen, the flow's, the id's */
 
+static uint32_t previous_idx(const struct dp_trace *t)
+{
+	return t->prev_idx & ~DP_PREV_MORE;
+}
+
 /* What an answer is made of. */
 struct teller {
 	const struct ctl_look *l;
@@ -64,7 +69,7 @@ static void find_backends(struct teller *w)
 {
 	const struct route_view *v = w->l->v.view;
 	const struct dp_trace *t = w->t;
-	uint32_t want[BACKENDS_MAX] = {t->backend_idx, t->prev_idx, t->local_idx, t->quic_idx};
+	uint32_t want[BACKENDS_MAX] = {t->backend_idx, previous_idx(t), t->local_idx, t->quic_idx};
 	char key[MODEL_KEY_MAX];
 
 	for (uint32_t i = 0; i < t->try_count && i < DP_TRACE_TRIES; i++)
@@ -180,11 +185,14 @@ static void tell_rows(struct teller *w)
 		step(w, "owner", "none of the %u rows tried has a usable backend", t->try_count);
 		return;
 	}
-	if (t->prev_idx && t->prev_idx != t->backend_idx)
+	if (previous_idx(t) && previous_idx(t) != t->backend_idx)
 		step(w, "previous",
 		     "the row previously belonged to %s; the search for an unknown flow "
 		     "begins there",
-		     backend_spec(w, t->prev_idx, spec));
+		     backend_spec(w, previous_idx(t), spec));
+	if (t->prev_idx & DP_PREV_MORE)
+		step(w, "search",
+		     "other workers may have this flow, and are asked before it begins");
 }
 
 /* Does the connection id decide? */
@@ -408,7 +416,8 @@ static void put_choice(struct teller *w)
 	ctl_key_bool(w->o, "is_here", t->node_flags & DP_NODE_SELF);
 	ctl_key_bool(w->o, "is_by_id", t->steps & DP_TRACE_BY_ID);
 	ctl_key_uint(w->o, "token", DP_BE_TOKEN(t->backend_word));
-	ctl_key_text(w->o, "previous", t->prev_idx ? backend_spec(w, t->prev_idx, spec) : NULL);
+	ctl_key_text(w->o, "previous",
+		     previous_idx(t) ? backend_spec(w, previous_idx(t), spec) : NULL);
 }
 
 /* How it ends, once this node's own backends are asked too. */

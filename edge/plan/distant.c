@@ -31,10 +31,10 @@ bool plan_is_distant(const struct route_view *view, const struct route_choice *c
 	       !(loser.bits & ~nodes);
 }
 
-static bool has_distant(const struct plan_work *w, const struct route_entry *e, uint32_t nodes)
+static bool has_distant(const struct route_view *view, const struct route_entry *e, uint32_t nodes)
 {
 	for (size_t i = 0; nodes && i < e->choice_count; i++)
-		if (plan_is_distant(w->view, &e->choice[i], nodes))
+		if (plan_is_distant(view, &e->choice[i], nodes))
 			return true;
 	return false;
 }
@@ -81,6 +81,28 @@ static uint32_t sought_nodes(const struct plan_work *w, const struct route_entry
 	return sought;
 }
 
+static bool is_shifting(const struct plan_distant *d, uint64_t now_ms)
+{
+	return d->shift.begun_ms && now_ms < d->shift.begun_ms + ARRIVAL_MS;
+}
+
+static bool needs_lists(const struct plan_distant *d, uint64_t now_ms)
+{
+	return d->is_any_named || d->listed || is_shifting(d, now_ms);
+}
+
+void plan_distant_expect(struct plan_state *s, uint32_t nodes, uint64_t now_ms)
+{
+	for (size_t i = 0; i < s->svc_count; i++) {
+		struct plan_distant *d = &s->svc[i].distant;
+
+		if (!d->changed_ms)
+			continue; /* the service has no table, or seeks no new flows */
+		d->shift.nodes = nodes | (is_shifting(d, now_ms) ? d->shift.nodes : 0);
+		d->shift.begun_ms = d->changed_ms = d->ask_ms = now_ms;
+	}
+}
+
 void plan_distant_follow(const struct plan_work *w, const struct route_entry *e,
 			 const struct plan_svc_ent *old, struct plan_svc_ent *next)
 {
@@ -96,13 +118,15 @@ void plan_distant_follow(const struct plan_work *w, const struct route_entry *e,
 		*d = (struct plan_distant){.sought = sought_nodes(w, e, next),
 					   .listed = old ? old->distant.listed : 0,
 					   .changed_ms = w->now_ms};
+		if (old)
+			d->shift = old->distant.shift;
 	}
-	d->is_any_named = has_distant(w, e, d->sought);
-	if (has_distant(w, e, d->listed))
+	d->is_any_named = has_distant(w->view, e, d->sought);
+	if (has_distant(w->view, e, d->listed))
 		next->value.flags |= DP_SVC_DISTANT;
 	else
 		d->listed = 0;
-	if (!d->is_any_named && !d->listed)
+	if (!needs_lists(d, w->now_ms))
 		d->ask_ms = 0;
 	else if (!d->ask_ms)
 		d->ask_ms = w->now_ms + FIRST_ASK_MS;
@@ -161,19 +185,21 @@ struct plan_question plan_distant_ask(struct plan_state *s, const struct route_v
 		plan_find_svc(s, &(struct plan_svc_key){service->name, e->family, e->part});
 	struct plan_distant *d = svc ? &s->svc[svc - s->svc].distant : NULL;
 	struct plan_question q = {0};
-	uint64_t wait_ms;
+	uint64_t wait_ms, begun_ms;
 
 	if (!d)
 		return q;
+	if (!needs_lists(d, now_ms))
+		d->ask_ms = 0;
 	d->is_asked = d->ask_ms && d->ask_ms <= now_ms;
 	if (!d->is_asked)
 		return q;
 	wait_ms = ASK_AGAIN_MS + (now_ms - d->changed_ms) / 4;
-	if (announced_ms && now_ms - MIN(announced_ms, now_ms) < PLAN_PREV_MS) {
-		uint64_t begun_ms = announced_ms == UINT64_MAX ? d->changed_ms : announced_ms;
-
+	begun_ms = announced_ms == UINT64_MAX ? d->changed_ms : announced_ms;
+	q.is_arrival = announced_ms && d->is_any_named && now_ms < begun_ms + ARRIVAL_MS;
+	begun_ms = MAX(begun_ms, d->shift.begun_ms);
+	if (announced_ms == UINT64_MAX || (announced_ms && now_ms < begun_ms + PLAN_PREV_MS)) {
 		q.is_about_all_regions = true;
-		q.is_arrival = d->is_any_named && now_ms < begun_ms + ARRIVAL_MS;
 		wait_ms = now_ms < begun_ms + ARRIVAL_MS ? ASK_ARRIVAL_MS
 							 : MIN(wait_ms, ASK_OFTEN_MS);
 	}
@@ -182,6 +208,8 @@ struct plan_question plan_distant_ask(struct plan_state *s, const struct route_v
 		d->listed = 0;
 	else
 		q.nodes = has_limit(view, e) ? UINT32_MAX : d->sought | d->listed;
+	if (announced_ms && is_shifting(d, now_ms))
+		q.nodes |= has_distant(view, e, d->shift.nodes) ? d->shift.nodes : UINT32_MAX;
 	return q;
 }
 
@@ -207,7 +235,7 @@ bool plan_distant_answer(struct plan_state *s, const uint32_t listed[DP_SVC_MAX]
 		d->is_answered = d->is_any_named;
 		d->listed = listed[svc->idx];
 		d->unlisted = unlisted[svc->idx];
-		if (!d->is_answered && d->listed)
+		if (!d->is_answered && !d->listed == !(svc->value.flags & DP_SVC_DISTANT))
 			continue;
 		svc->forget_ms = 0;
 		is_changed = true;

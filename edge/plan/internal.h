@@ -147,7 +147,7 @@ struct plan_backend_ent { /* by key */
 	uint32_t idx;
 	uint64_t word;
 };
-/* The earlier owners in other regions. Each change of a table's rows resets all but `listed`. Sets are of dp_former_bits(). */
+/* The earlier owners in other regions. Each change of a table's rows resets all but `listed` and `shift`. Sets are of dp_former_bits(). */
 struct plan_distant {
 	uint64_t changed_ms;
 	uint64_t ask_ms;   /* 0 = there is no such owner */
@@ -157,6 +157,10 @@ struct plan_distant {
 	uint32_t unlisted; /* the nodes that the rows must keep, if is_answered */
 	bool is_any_named; /* `sought` has a node of another region */
 	bool is_asked, is_answered;
+	struct plan_shift {
+		uint64_t begun_ms; /* of the last plan_distant_expect(); 0 = there was none */
+		uint32_t nodes;
+	} shift;
 };
 struct plan_svc_ent { /* by (name, family, part) */
 	char name[MODEL_NAME_MAX];

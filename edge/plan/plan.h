@@ -137,6 +137,9 @@ int plan_update(struct plan_state *s, const struct route_view *view,
  * UINT64_MAX = nothing is. */
 uint64_t plan_due_ms(const struct plan_state *s);
 
+/* Clients are about to move to this edge. All tables ask these nodes for their flows, although no row names them. A table without
+ * a backend on any of them asks all of its nodes in other regions. `nodes` is a set of dp_former_bits(). */
+void plan_distant_expect(struct plan_state *s, uint32_t nodes, uint64_t now_ms);
 /* Is it time to ask the earlier owners of any table for their flows? O(services) */
 bool plan_distant_is_due(const struct plan_state *s, uint64_t now_ms);
 struct plan_question {

@@ -274,17 +274,6 @@ class Oracle:
                     f" ({stream.protocol} from {stream.region})"
                 )
 
-    def _has_changed_region(self, mishap, backend):
-        """A UDP flow changes backend when BGP moves its client to another region.
-
-        After a full drain, the region must find the flows that began elsewhere.
-        """
-        if mishap.protocol != "udp" or not mishap.what.startswith("moved"):
-            return False
-        if self.has("announce=bgp variant=regions-drained"):
-            return backend.node.region == HOME
-        return self.has("announce=bgp variant=regions-drained-edge-only")
-
     def established_flows(self):
         for mishap in (m for holder in self.case.holders for m in holder.mishaps):
             backend, period = self.service.backends[mishap.server], mishap[:2]
@@ -294,8 +283,6 @@ class Oracle:
                 continue
             # After an outage, it also takes a client from an edge that it suspects.
             if self.is_old and self.case.fault.group and "split" in mishap.what:
-                continue
-            if self._has_changed_region(mishap, backend):
                 continue
             causes = [backend.ending]
             if not is_final or self.has("on_failure=reset"):

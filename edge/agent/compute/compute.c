@@ -29,7 +29,10 @@ void agent_compute(struct agent *a)
 	}
 	agent_invalidate(a, AGENT_ROUTE_PROBLEMS, AGENT_LAZY);
 	agent_peers_write(a); /* whatever state the maps are in: nodes must reach each other */
-	if (agent_maps_write(a))
+	bool is_written = agent_maps_write(a);
+
+	agent_drain_follow(a);
+	if (is_written)
 		agent_fwd_announce(a);
 	agent_fwd_grow(a);
 	agent_probing_update(a, agent_segment_partner(a));

@@ -131,10 +131,13 @@ static void take_reply(struct distant_round *r, const struct distant_request *as
 		const struct distant_backend *b = &asked->backend[i];
 		struct distant_request single = {b, 1, asked->first_hash, asked->last_hash,
 						 asked->is_assured_only};
-		bool awaits_clients = b->is_arrival && m->count[i].tcp;
+		bool has_foreign_sessions = m->count[i].tcp;
 		uint32_t flows = m->count[i].udp;
 
-		if (!is_list || !m->count[i].is_known || awaits_clients ||
+		/* The rows keep such an owner. Its list serves the rows that never named it. */
+		if (b->is_arrival && has_foreign_sessions)
+			give_up(r, b);
+		if (!is_list || !m->count[i].is_known ||
 		    (single.is_assured_only && flows > r->room)) {
 			give_up(r, b);
 			continue;

@@ -256,20 +256,9 @@ static size_t list_candidates(struct agent *a, struct agent_vip *vip)
 	return merge_vips(vip, n);
 }
 
-/* The best offer that drains allow. If a router announces the prefix, clients keep coming to a drained region, and the router
- * needs a route for them. */
-static enum route_offer drain_limit(struct agent *a)
-{
-	if (agent_edge_is_drained(a, AGENT_DRAIN_NODE, a->cfg.self.name))
-		return OFFER_NONE;
-	if (!agent_edge_is_drained(a, AGENT_DRAIN_REGION, a->cfg.self.region))
-		return OFFER_NORMAL;
-	return a->cfg.announces_prefix || a->cfg.segment.name[0] ? OFFER_NONE : OFFER_LAST_RESORT;
-}
-
 bool agent_fwd_is_leaving(struct agent *a)
 {
-	enum route_offer limit = drain_limit(a);
+	enum route_offer limit = agent_drain_limit(a);
 
 	for (size_t i = 0; i < a->link->vip_count; i++)
 		if (a->link->vip[i].damping.offer > limit)
@@ -310,10 +299,14 @@ static int update_candidates(struct agent *a)
 {
 	size_t count = a->world->routes->entry_count * MODEL_VIPS_MAX + MODEL_PREFIXES_MAX;
 	struct agent_vip *vip = calloc(count, sizeof(*vip));
-	enum route_offer limit = drain_limit(a);
+	enum route_offer limit = a->link->drain.limit;
 
 	if (!vip)
 		return -ENOMEM;
+	if (agent_now_ms(a) < a->link->drain.delayed_until_ms) {
+		limit = a->link->drain.delayed_limit;
+		announce_next_tick(a);
+	}
 	count = list_candidates(a, vip);
 	for (size_t i = 0; i < count; i++)
 		choose_offer(a, &vip[i], limit);

@@ -5,6 +5,7 @@
 
 #include "edge/agent/maps/maps.h"
 #include "edge/model/removal.h"
+#include "edge/route/damping.h"
 
 /* What is known of the flows of a service that has no usable backend. */
 enum linger_state {
@@ -55,6 +56,15 @@ struct agent_diagnostics {
 	uint32_t last_trace;
 };
 
+/* A region is deserted if it has a drained edge, and no edge that attracts clients. */
+struct agent_edge_drain {
+	enum route_offer limit;		/* agent_drain_limit() at the last computation */
+	enum route_offer delayed_limit; /* applies instead, until delayed_until_ms */
+	uint64_t delayed_until_ms;
+	uint32_t deserters; /* a checksum of the drained edges of all deserted regions */
+	bool is_deserted;   /* this node's region is */
+};
+
 struct link_state {
 	struct fwd *fwd;
 	bool is_fwd_up;
@@ -78,6 +88,7 @@ struct link_state {
 	struct agent_diagnostics diagnostics;
 	struct agent_peers *peers;
 	struct agent_bgp bgp;
+	struct agent_edge_drain drain;
 };
 
 /* ---- connection.c */
@@ -89,6 +100,10 @@ int agent_fwd_ask(struct agent *a, struct fwd_msg *msg); /* -EAGAIN and others: 
 void agent_fwd_reply(const struct fwd_msg *request, const struct fwd_msg *reply, void *arg);
 void agent_fwd_tick(struct agent *a);
 void agent_fwd_grow(struct agent *a); /* asks for larger maps if they are due */
+
+/* ---- drain.c */
+enum route_offer agent_drain_limit(struct agent *a); /* the best offer that drains allow */
+void agent_drain_follow(struct agent *a);	     /* after each change of the view */
 
 /* ---- announce.c */
 void agent_fwd_announce(struct agent *a);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* After a failback: which lists of a distant backend's flows let the rows forget it, and what dp_distant then holds. */
+/* After a failback or a drain: which lists of a distant backend's flows let the rows forget it, and what dp_distant then holds. */
 #define FAKE_STATE_DIR
 #define FAKE_REGIONS
 #include "bpf/abi/dp_hash.h"
@@ -215,6 +215,76 @@ static void test_list_when_the_edge_has_just_announced_then_it_is_renewed_often(
 	node_stop(*state);
 }
 
+/* The table has only ever had the local backend. */
+static void serve_locally(struct node *n)
+{
+	struct model_backend local = backend("dns", "10.80.0.1", 53);
+
+	nyc = far_region(1);
+	has_foreign_sessions = true;
+	node_ready(n);
+	add_dns();
+	add_backend(&local, 0, "");
+	tell("nyc", &nyc, 1);
+	assert_false(remembers_owners());
+	now_ms += PLAN_PREV_MS;
+}
+
+static void drain_region(const char *name, bool is_drained)
+{
+	answer.is_in = false;
+	agent_drain(current->agent, AGENT_DRAIN_REGION, name, is_drained,
+		    &(struct agent_order){.author = "root", .reason = ""}, on_answer, NULL);
+	expect(0, "");
+	agent_ops_refresh(current->agent);
+}
+
+static void test_drain_when_it_deserts_another_region_then_its_flows_are_listed(void **state)
+{
+	serve_locally(*state);
+	assert_false(plan_distant_is_due(current->agent->maps->plan, UINT64_MAX));
+	drain_region("nyc", true);
+	for (uint32_t flows = 0; flows < 3; flows++) {
+		await_query(550);
+		assert_int_equal(asked.scope, FLOW_OF_ALL_REGIONS);
+		reply(true, flows, flows);
+		assert_int_equal(LISTED.count, flows);
+		assert_int_equal(consults_list(), flows > 0);
+		assert_false(remembers_owners());
+	}
+	await_query(30000);
+	reply(true, 0, 0);
+	assert_false(consults_list());
+	assert_false(plan_distant_is_due(current->agent->maps->plan, UINT64_MAX));
+	node_stop(*state);
+}
+
+static bool attracts_clients_after(uint64_t wait_ms)
+{
+	struct agent *a = current->agent;
+
+	now_ms += wait_ms;
+	agent_fwd_retry(a);
+	return agent_fwd_announced_ms(a, a->world->view.service) != UINT64_MAX;
+}
+
+static void test_drain_when_it_shifts_clients_then_the_route_waits_for_the_lists(void **state)
+{
+	serve_locally(*state);
+	drain_region("r1", true);
+	assert_true(attracts_clients_after(1400));
+	assert_true(agent_fwd_is_leaving(current->agent));
+	assert_false(attracts_clients_after(200));
+	drain_region("r1", false);
+	assert_false(attracts_clients_after(1400));
+	assert_true(attracts_clients_after(200));
+	/* Without another edge, no client can shift. */
+	drain_region("nyc", true);
+	drain_region("r1", true);
+	assert_false(attracts_clients_after(0));
+	node_stop(*state);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -227,6 +297,8 @@ int main(void)
 		CASE(test_list_when_single_queries_fill_it_then_the_assured_flows_suffice),
 		CASE(test_list_when_sessions_may_arrive_then_the_owner_stays_for_30_s),
 		CASE(test_list_when_the_edge_has_just_announced_then_it_is_renewed_often),
+		CASE(test_drain_when_it_deserts_another_region_then_its_flows_are_listed),
+		CASE(test_drain_when_it_shifts_clients_then_the_route_waits_for_the_lists),
 	};
 
 	return cmocka_run_group_tests_name("agent_failback", tests, setup_net, NULL);
