@@ -52,6 +52,9 @@ static void list_siblings(const struct plan_state *s, const struct route_view *v
 		if (c->why != ROUTE_USED &&
 		    (c->why != ROUTE_FARTHER_TIER || c->cut_pct[ROUTE_BY_DIAL] == 100))
 			continue;
+		/* A backend on trial yields most of its own flows, and must not get those of others. */
+		if (2 * view->backend[c->backend_idx].yield_pct > 100)
+			continue;
 		if (node_id_cmp(&n->id, &view->self) == 0) {
 			if (list->slot_count < DP_SIBLING_SLOTS)
 				list->slot[list->slot_count++] =

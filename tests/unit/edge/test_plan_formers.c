@@ -277,17 +277,20 @@ static void test_workers_when_a_summary_omits_a_dead_worker_then_it_is_given_up_
 	plan_state_free(g.s);
 }
 
-static void test_siblings_when_standby_or_dialled_to_zero_then_they_get_no_flow(void **state)
+static void test_siblings_when_standby_on_trial_or_at_dial_0_then_they_get_no_flow(void **state)
 {
 	static const struct {
 		bool is_standby;
 		const char *policy;
 		unsigned near, far;
+		uint8_t yield_pct;
 	} row[] = {
-		{false, "dial=nyc:1", 1, 1},
-		{true, "dial=off", 0, 1},
-		{false, "dial=nyc:0", 1, 0},
-		{false, "dial=fra:0,nyc:0", 1, 1}, /* these dials are ignored */
+		{false, "dial=nyc:1", 1, 1, 0},
+		{true, "dial=off", 0, 1, 0},
+		{false, "dial=nyc:0", 1, 0, 0},
+		{false, "dial=fra:0,nyc:0", 1, 1, 0}, /* these dials are ignored */
+		{false, "dial=off", 1, 1, 50},	      /* a comparison */
+		{false, "dial=off", 0, 1, 98},	      /* a trial */
 	};
 	struct route_backend backend[N];
 	static struct edge g;
@@ -301,6 +304,7 @@ static void test_siblings_when_standby_or_dialled_to_zero_then_they_get_no_flow(
 		edge_init(&g, 3, 0);
 		g.backend[0].backend.intake.max_conns = 5;
 		g.backend[1].backend.intake.is_standby = row[i].is_standby;
+		g.backend[1].yield_pct = row[i].yield_pct;
 		snprintf(g.node[2].node.region, sizeof(g.node[2].node.region), "nyc");
 		assert_int_equal(model_policy_set(&g.service, row[i].policy, NULL), 0);
 		step(&g, 0);
@@ -481,7 +485,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(
-			test_siblings_when_standby_or_dialled_to_zero_then_they_get_no_flow),
+			test_siblings_when_standby_on_trial_or_at_dial_0_then_they_get_no_flow),
 		cmocka_unit_test(test_diff_when_changes_follow_each_other_then_every_flow_is_found),
 		cmocka_unit_test(
 			test_diff_when_hash_is_source_then_formers_last_as_long_as_connections),
