@@ -214,6 +214,7 @@ static void update(struct own_backend *o, uint64_t detected_ns, bool has_news)
 	if (has_news || !is_same(&o->health, &before) ||
 	    memcmp(&h.load, &before.load, sizeof(h.load)) != 0)
 		publish(o, is_flip || h.load.state > before.load.state || h.fault != before.fault ||
+				   o->health.share_pct != before.share_pct ||
 				   !model_comparison_equal(&h.comparison, &before.comparison));
 }
 

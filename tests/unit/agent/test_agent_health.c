@@ -28,6 +28,16 @@ static void signal_now(uint16_t port)
 	agent_traffic_signal(&s, current->agent);
 }
 
+static bool was_health_urgent;
+__typeof__(agent_put) real_put __asm__("__real_agent_put"), noted_put __asm__("__wrap_agent_put");
+int noted_put(struct agent *a, uint8_t kind, const char *key, const uint8_t *value, int len,
+	      bool is_urgent)
+{
+	if (kind == MODEL_KIND_HEALTH)
+		was_health_urgent = is_urgent;
+	return real_put(a, kind, key, value, len, is_urgent);
+}
+
 static uint16_t awaited_port;
 static uint8_t awaited_state, awaited_cause;
 static bool is_so(void)
@@ -108,6 +118,7 @@ static void test_slow_start_when_backend_returns_then_its_share_rises_in_steps(v
 	until_share(8001, 50);
 	now_ms += 10000;
 	until_share(8001, 75);
+	assert_true(was_health_urgent);
 	agent_service_set(current->agent, "web", off, 1, on_answer, NULL);
 	expect(0, "");
 	until_share(8001, 0);
