@@ -310,9 +310,9 @@ class Oracle:
             kept = set(before) - {b.name for b in self.case.victims}
             kept = set(before) if self.has("fault=add") else kept
             pairs = [pair for pair in zip(before, after) if set(pair) <= kept]
-            moved = sum(old != new for old, new in pairs)
-            if moved > binomial_limit(len(before), 0.05):
-                yield f"{moved} of {len(before)} flows moved between unchanged backends"
+            moves = collections.Counter(f"{a} to {b}" for a, b in pairs if a != b)
+            if moves.total() > binomial_limit(len(before), 0.05):
+                yield f"flows moved between unchanged backends: {dict(moves)}"
 
     def closed_backends(self):
         """A client of hash=source may stay with a drained backend.
