@@ -31,14 +31,15 @@ bool model_comparison_equal(const struct model_comparison *a, const struct model
 	return a->is_doubted == b->is_doubted && a->is_faulty == b->is_faulty &&
 	       a->yield_pct == b->yield_pct && a->serving_ports == b->serving_ports &&
 	       a->prompt_ports == b->prompt_ports && ip_equal(&a->client, &b->client) &&
-	       a->shares == b->shares && a->import_shares == b->import_shares;
+	       a->shares == b->shares && a->import_shares == b->import_shares &&
+	       a->is_selecting == b->is_selecting;
 }
 
 unsigned model_comparison_key_count(const struct model_comparison *c)
 {
 	return 2u * !ip_is_zero(&c->client) + c->is_doubted + (c->serving_ports != 0) +
 	       (c->prompt_ports != 0) + c->is_faulty + (c->yield_pct != 0) + (c->shares != 0) +
-	       (c->import_shares != 0);
+	       (c->import_shares != 0) + c->is_selecting;
 }
 
 void model_comparison_pack(struct model_packer *p, const struct model_comparison *c)
@@ -55,6 +56,8 @@ void model_comparison_pack(struct model_packer *p, const struct model_comparison
 		model_pack_key_uint(p, "r", c->prompt_ports);
 	if (c->is_faulty)
 		model_pack_key_bool(p, "x", true);
+	if (c->is_selecting)
+		model_pack_key_bool(p, "l", true);
 	if (c->yield_pct)
 		model_pack_key_uint(p, "y", c->yield_pct);
 	if (c->shares)

@@ -13,6 +13,7 @@ struct model_comparison {
 	bool is_faulty;	   /* its traffic shows a fault */
 	uint8_t yield_pct; /* of its new flows are to go to the next candidate: edge/route/yield.h */
 
+	bool is_selecting;	/* it serves some new flows, and its limit hands over the others */
 	uint16_t serving_ports; /* a bit for each port that answers clients */
 	uint16_t prompt_ports;	/* likewise, if it has ever served one promptly */
 	uint16_t port_offset;	/* that `client` asked for, from the backend's lowest port */
@@ -36,7 +37,7 @@ void model_comparison_pack(struct model_packer *p, const struct model_comparison
 	MODEL_ADDR("a", (c).client), MODEL_UINT("o", (c).port_offset, UINT16_MAX),                 \
 		MODEL_BOOL("d", (c).is_doubted), MODEL_UINT("v", (c).serving_ports, UINT16_MAX),   \
 		MODEL_BOOL("x", (c).is_faulty), MODEL_UINT("y", (c).yield_pct, 99),                \
-		MODEL_UINT("r", (c).prompt_ports, UINT16_MAX),                                     \
+		MODEL_UINT("r", (c).prompt_ports, UINT16_MAX), MODEL_BOOL("l", (c).is_selecting),  \
 		MODEL_UINT("h", (c).shares, UINT64_MAX),                                           \
 		MODEL_UINT("m", (c).import_shares, UINT64_MAX)
 

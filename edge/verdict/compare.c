@@ -44,6 +44,7 @@ void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct 
 	float share = model_served_share(has_same_flows ? c->shares : c->import_shares, port_idx);
 	struct verdict_sibling *s = &p->sibling;
 
+	s->is_selecting |= c->is_selecting;
 	s->has_failed |= c->is_faulty && (c->prompt_ports >> port_idx & 1);
 	/* A port that has never replied has no other measure, so any sibling that has just left gives it one. */
 	if (c->is_faulty || (relation.is_unused && !p->past.replied_ms))

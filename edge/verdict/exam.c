@@ -383,6 +383,15 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 	return are_requests_ignored(p) ? FAULT_BLOCKED : FAULT_MUTE;
 }
 
+/* A sibling at its limit may keep the short requests and hand over the long polls. Only a client that gives up then shows a fault. */
+static bool may_get_only_polls(const struct verdict_port *p, enum fault cause)
+{
+	return (cause == FAULT_MUTE || cause == FAULT_PARTIAL) && p->sibling.is_selecting &&
+	       p->l4_proto == IPPROTO_TCP && !p->fault &&
+	       p->past.requested_ms >= p->share.since_ms &&
+	       p->past.abandoned_ms < p->share.since_ms;
+}
+
 /* On a busy machine, even a prompt reader often has one datagram waiting. */
 static bool has_empty_queue(const struct verdict_port *p, const struct verdict_exam *x)
 {
@@ -405,8 +414,10 @@ struct verdict_finding verdict_examine(const struct verdict_port *p, const struc
 		found = UNDECIDED;
 	/* Probes cannot end a fault that they did not find. */
 	if (!found.fault && !(fault_is_refusal(p->fault) && x->socket == VERDICT_SOCKET_FOUND)) {
-		if (is_shortfall && shortfall_cause(p, x))
-			found = INFERRED(shortfall_cause(p, x));
+		enum fault cause = is_shortfall ? shortfall_cause(p, x) : FAULT_NONE;
+
+		if (cause && !may_get_only_polls(p, cause))
+			found = INFERRED(cause);
 		found.is_undecided |= p->proof.at_ms && p->trial_ms;
 	}
 	if (p->l4_proto == IPPROTO_UDP && x->socket == VERDICT_SOCKET_FOUND &&

@@ -229,6 +229,10 @@ static void note_failures(struct verdict_port *p, const struct verdict_traffic *
 		p->past.failures += (uint32_t)failed;
 	if (p->past.failures && (t->has_turned_away || t->was_full))
 		p->past.stuck_ms = now_ms;
+	if (t->was_full)
+		p->past.full_ms = now_ms;
+	if (t->tally[DP_TALLY_ABANDONED] > 0)
+		p->past.abandoned_ms = now_ms;
 }
 
 static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
@@ -356,6 +360,8 @@ void verdict_port_describe(const struct verdict_port *p, size_t port_idx, uint64
 		share = import_share = now_ms < p->fault_ms + VERDICT_HEIR_MS ? p->legacy : 0;
 	else if (p->is_unused && p->history)
 		share = verdict_history_legacy(p->history, now_ms) * (1 - p->past.session_share);
+	c->is_selecting |= p->history && p->past.full_ms &&
+			   now_ms < MIN(p->past.full_ms, p->history->served_ms) + PAUSE_MS;
 	c->serving_ports |= (uint16_t)(verdict_port_is_serving(p, now_ms) << port_idx);
 	c->prompt_ports |= (uint16_t)(p->past.has_served_promptly << port_idx);
 	/* The siblings of a one-way service are always in doubt, and its pauses are not worth a record each. */

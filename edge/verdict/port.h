@@ -64,7 +64,7 @@ struct verdict_port {
 	struct verdict_past {
 		uint64_t answered_ms;
 		uint64_t acked_ms; /* its kernel has responded to a segment other than a SYN */
-		uint64_t requested_ms, refused_ms;
+		uint64_t requested_ms, refused_ms, abandoned_ms, full_ms;
 		uint64_t unreachable_ms; /* the kernel has found no way for a request */
 		uint64_t accepted_ms;	 /* a new flow has got its first answer */
 		uint64_t unaccepted_ms;	 /* many new flows of an examination have got none */
@@ -93,6 +93,7 @@ struct verdict_port {
 		bool is_serving;       /* this port, at present */
 		bool has_serving_peer; /* in this region, and no standby */
 		bool has_failed;       /* a sibling that served promptly has a fault now */
+		bool is_selecting;     /* see model_comparison */
 		bool has_standby;      /* among the usable ones */
 		bool has_served;       /* one of those has ever served promptly */
 		uint32_t count;	       /* of usable siblings */

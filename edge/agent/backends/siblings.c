@@ -128,6 +128,7 @@ void agent_siblings_inform(const struct own_backend *o, struct model_comparison 
 	uint64_t now_ms = agent_now_ms(o->agent);
 
 	c->serving_ports = c->prompt_ports = 0;
+	c->is_selecting = false;
 	for (size_t i = 0; i < o->port_count; i++) {
 		const struct verdict_port *r = &o->port[i].record;
 

@@ -18,6 +18,7 @@ static void test_encode_when_valid_then_decodes_to_the_same(void **state)
 						.yield_pct = 50,
 						.serving_ports = 0x8001,
 						.prompt_ports = 3,
+						.is_selecting = true,
 						.client = {{0x20, 1, 0xd, 0xb8}},
 						.port_offset = 7,
 						.shares = UINT64_MAX,

@@ -87,6 +87,32 @@ static void test_an_allow_list_that_admits_half_is_no_fault_of_the_application(v
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
 }
 
+static void test_a_full_sibling_may_hand_over_only_long_polls(void **state)
+{
+	const struct verdict_exam exam = {ARRIVES};
+	const struct verdict_traffic gives_up = {.tally[DP_TALLY_ABANDONED] = 1};
+	const struct verdict_traffic full = {
+		.tally[DP_TALLY_SERVED] = 1, .clients.served = 1, .was_full = true};
+	struct model_comparison told = {0};
+	struct verdict_share share;
+
+	(void)state;
+	begin(0);
+	verdict_port_observe(&port, &full, now_ms);
+	verdict_port_describe(&port, 0, now_ms, &told);
+
+	begin_shortfall(0);
+	verdict_hear_sibling(&port, 0, &told, (struct verdict_relation){0});
+	port.round.sign[DP_SIGN_PROBE_ANSWERED] = port.round.sign[DP_SIGN_ACCEPTED] = 1;
+	port.share.since_ms = port.past.requested_ms = now_ms;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
+
+	share = port.share;
+	verdict_port_observe(&port, &gives_up, now_ms);
+	port.share = share;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
+}
+
 static void test_the_first_admitted_client_is_not_blamed_for_dropped_strangers(void **state)
 {
 	const struct scene dropped = {.traits = STRANGER | ANSWERS_PROBES, .exam = {ARRIVES}};
@@ -411,6 +437,7 @@ static void test_an_allow_list_explains_the_shortfall_after_its_strangers_have_l
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_a_full_sibling_may_hand_over_only_long_polls),
 		cmocka_unit_test(test_the_first_long_polls_of_a_candidate_are_no_fault),
 		cmocka_unit_test(test_junk_is_compared_with_one_region_only),
 		cmocka_unit_test(test_a_known_client_amid_a_flood_witnesses_only_its_own_flow),
