@@ -308,6 +308,7 @@ static enum fault partial_cause(const struct verdict_port *p, const struct verdi
 						  !sign[DP_SIGN_PROBE_ANSWERED] && !x->has_arrived);
 	bool has_lost_reply = (x->has_arrived && !sign[DP_SIGN_PROBE_ANSWERED]) ||
 			      (p->silence.findings && p->silence.found == FAULT_REPLY_LOST);
+	bool has_got_nothing = x->socket == VERDICT_SOCKET_FOUND && !x->udp_received && !x->queued;
 
 	if (p->l4_proto == IPPROTO_TCP && has_lost_reply)
 		return FAULT_REPLY_LOST;
@@ -322,7 +323,7 @@ static enum fault partial_cause(const struct verdict_port *p, const struct verdi
 	if (has_send_errors(p, x))
 		return FAULT_REPLY_LOST;
 	if (x->is_guest)
-		return x->filtered ? FAULT_BLOCKED : FAULT_PARTIAL;
+		return x->filtered || has_got_nothing ? FAULT_BLOCKED : FAULT_PARTIAL;
 	return has_lost_probe && !(x->is_answer_due && x->has_arrived) ? FAULT_BLOCKED
 								       : FAULT_PARTIAL;
 }

@@ -52,6 +52,13 @@ static void test_a_partial_shortfall_does_not_hide_where_replies_stop(void **sta
 	port.round.sign[DP_SIGN_REQUEST] = 3;
 	assert_int_equal(verdict_examine(&port, &sends, now_ms).fault, FAULT_REPLY_LOST);
 
+	/* The shortfall began with long polls, and now no request reaches the container. */
+	port.share = fallen;
+	assert_int_equal(
+		verdict_examine(&port, &(struct verdict_exam){FOUND, .is_guest = true}, now_ms)
+			.fault,
+		FAULT_BLOCKED);
+
 	/* Without a request, a container's counters cannot show its allow list. */
 	port.share = fallen;
 	port.round.sign[DP_SIGN_REQUEST] = 0;
