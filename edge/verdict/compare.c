@@ -289,10 +289,10 @@ static bool counts_standby(const struct verdict_port *p)
 	return has_lost_clients(p) && !may_be_chance;
 }
 
-/* The share that a working backend would serve of the port's flows. */
+/* The share that a working backend would serve of the port's flows, if none is junk. */
 static float typical_share(const struct verdict_port *p)
 {
-	if (p->share.has_fallen)
+	if (p->share.has_fallen && !p->share.has_more_flows)
 		return p->share.expected;
 	return p->sibling.legacy ? LEGACY_TYPICAL * p->sibling.legacy : SHARE_TYPICAL;
 }

@@ -17,6 +17,7 @@
 #define POLL_MAX_MS 60000u /* the longest poll that is waited for */
 #define YIELDED_FLOWS 4	   /* in one span; twice the usual number */
 #define PRECEDING_SPANS 6u
+#define POLL_RUN_SPANS 5u /* chance rarely fills so many in a row with long polls alone */
 #define PAST_FADE (1 - 1.0f / VERDICT_SPANS)
 
 #define CLEAN_BELOW 0.85f /* of the expected share; a smaller shortfall is ignored */
@@ -307,6 +308,7 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 	const struct verdict_counts *c = &w->counts;
 	/* Long polls are usual requests too, so a port that has them must serve far fewer. */
 	float witnessed_max = expected >= SHARE_CLEAN ? tolerated_share(expected) : FAR_BELOW;
+	unsigned spans_min = may_have_polls(w) ? POLL_RUN_SPANS : 2;
 	struct verdict_share s = {
 		.asked = c->asked,
 		.served = c->served,
@@ -321,7 +323,7 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 		.may_have_polls = may_have_polls(w),
 		.has_brief_past = (w->before.served < RESTORED_FLOWS),
 		.is_witnessed = c->served ? c->served < witnessed_max * w->witnessed
-					  : w->witnessed_spans >= MIN(w->short_spans, 2)};
+					  : w->witnessed_spans >= MIN(w->short_spans, spans_min)};
 
 	s.evidence = verdict_share_evidence(&s, expected);
 	return s;
@@ -523,14 +525,13 @@ struct verdict_share verdict_history_retry(const struct verdict_history *h, floa
 {
 	struct window w = empty_window(h);
 	struct verdict_share s;
-	bool was_prompt = h->prompt_ms && proof->expected > SHARE_SLOW;
 
 	for (size_t i = 0; i < h->span_count; i++)
 		widen(&w, &h->span[i], now_ms);
 	if (proof->waiting && 2 * w.counts.late >= proof->waiting)
 		w.spans =
 			(float)w.span_count; /* the late replies count although no new flow comes */
-	else if ((was_prompt || may_have_polls(&w)) &&
+	else if ((proof->expected > SHARE_SLOW || may_have_polls(&w)) &&
 		 now_ms < (proof->at_ms ?: now_ms) + POLL_MAX_MS)
 		w.counts.served -= w.counts.late;
 	s = describe(&w, expected, now_ms);

@@ -231,6 +231,7 @@ static void test_earlier_long_polls_do_not_witness_the_junk_that_follows(void **
 	for (long seed = 0; seed < 8 * seeds(); seed++) {
 		world_begin("n", false, seed);
 		(void)world_run(8, real, polls);
+		(void)world_run((unsigned)seed % 2, none, polls);
 		if (world_run(5, none, junk).faults)
 			fail_msg("seed %ld: the backend has a fault", seed);
 	}
@@ -501,9 +502,40 @@ static void test_a_run_of_junk_at_the_heir_sends_no_clients_back(void **state)
 	}
 }
 
+static void test_pinned_long_polls_fail_no_backend_whose_clients_have_left(void **state)
+{
+	struct verdict_history h = {.asked_ms = 1};
+	struct verdict_port p = {.is_pinned = true,
+				 .history = &h,
+				 .share = {VERDICT_SHARE_FELL, .asked = 50, .expected = 0.2f,
+					   .evidence = 11, .is_lasting = true, .is_loss = true,
+					   .has_more_flows = true, .has_fallen = true}};
+
+	(void)state;
+	p.sibling.share_max = p.sibling.share_sum = 0.5f;
+	assert_false(verdict_is_below_siblings(&p));
+	p.sibling.share_max = p.sibling.share_sum = 0.9f;
+	assert_true(verdict_is_below_siblings(&p));
+}
+
+static void test_early_long_polls_end_no_fault_of_a_port_that_never_served(void **state)
+{
+	const struct verdict_proof proof = {.at_ms = 1000, .expected = 0.7f, .waiting = 8};
+	const struct verdict_flows polls = {.counts = {.served = 2, .late = 2}};
+	struct verdict_history h = {0};
+
+	(void)state;
+	verdict_history_add(&h, &polls, 5000);
+	assert_false(verdict_history_retry(&h, 0.7f, &proof, 5000).served > 0);
+	verdict_history_add(&h, &polls, 6000);
+	assert_true(verdict_history_retry(&h, 0.7f, &proof, 6000).served > 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_pinned_long_polls_fail_no_backend_whose_clients_have_left),
+		cmocka_unit_test(test_early_long_polls_end_no_fault_of_a_port_that_never_served),
 		cmocka_unit_test(test_clients_leave_failing_backends_within_10_s_in_every_layout),
 		cmocka_unit_test(test_clients_leave_a_backend_that_has_no_past),
 		cmocka_unit_test(test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly),
