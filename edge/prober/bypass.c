@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/prober/bypass.h"
 
+#include "bpf/abi/dp_transit_abi.h"
+
 #define FAILING_MISSES 3u
 #define BROKEN_MISSES 8u
 #define FAILING_MS 100u	  /* beyond the timeout; the next answers make up for a single lost ping */
 #define CLEAN_ANSWERS 32u /* in a row show that a relay is better than a lossy tunnel */
 #define ADMITTED_MS (6 * (uint64_t)BYPASS_STABLE_MS) /* the peer may return later than this node */
+#define ENTRY_FOR_SIZE 0x4000U			     /* the BPF programs ignore this flag */
+_Static_assert(DP_BYPASS_RELAY(ENTRY_FOR_SIZE) == 0, "the flag is no part of an index");
 
 static bool is_failing(const struct path *path, uint64_t now_ms)
 {
@@ -59,6 +63,21 @@ void bypass_step(struct bypass *b, const struct path *tunnel, struct bypass_fact
 bool bypass_avoids_narrow(const struct bypass *b)
 {
 	return b->is_used && b->is_for_size;
+}
+
+uint16_t bypass_entry(const struct bypass *b)
+{
+	return (uint16_t)((b->is_used ? b->relay_idx : 0) |
+			  (b->is_admitted ? DP_BYPASS_ADMITTED : 0) |
+			  (bypass_avoids_narrow(b) ? ENTRY_FOR_SIZE : 0));
+}
+
+void bypass_adopt(struct bypass *b, uint16_t entry)
+{
+	b->relay_idx = DP_BYPASS_RELAY(entry);
+	b->is_used = b->relay_idx;
+	b->is_admitted = entry & DP_BYPASS_ADMITTED;
+	b->is_for_size = entry & ENTRY_FOR_SIZE;
 }
 
 bool bypass_is_searching(const struct bypass *b, uint64_t now_ms)

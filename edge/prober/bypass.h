@@ -37,6 +37,9 @@ void bypass_step(struct bypass *b, const struct path *tunnel, struct bypass_fact
 		 uint64_t now_ms);
 /* Does traffic avoid a tunnel that may still pass small packets? */
 bool bypass_avoids_narrow(const struct bypass *b);
+/* The value of `bypass` in struct dp_transit_peer, which the next edged adopts. */
+uint16_t bypass_entry(const struct bypass *b);
+void bypass_adopt(struct bypass *b, uint16_t entry);
 /* Should the next ping also try other relays? */
 bool bypass_is_searching(const struct bypass *b, uint64_t now_ms);
 /* Returns false if the answer is not needed, or a quicker relay has brought it already. */

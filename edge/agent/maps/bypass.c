@@ -68,9 +68,7 @@ static uint16_t *entry_of(const struct agent *a, const struct probed *p)
 
 void agent_bypass_adopt(const struct agent *a, struct probed *p)
 {
-	p->record.bypass.relay_idx = DP_BYPASS_RELAY(*entry_of(a, p));
-	p->record.bypass.is_used = p->record.bypass.relay_idx;
-	p->record.bypass.is_admitted = *entry_of(a, p) & DP_BYPASS_ADMITTED;
+	bypass_adopt(&p->record.bypass, *entry_of(a, p));
 }
 
 static void name_relay(struct agent *a, struct probed *p, uint32_t relay_idx)
@@ -100,9 +98,8 @@ static void name_relay(struct agent *a, struct probed *p, uint32_t relay_idx)
 
 void agent_bypass_write(struct agent *a, struct probed *p)
 {
-	const struct bypass *b = &p->record.bypass;
-	uint32_t relay_idx = b->is_used ? b->relay_idx : 0;
-	uint16_t entry = (uint16_t)(relay_idx | (b->is_admitted ? DP_BYPASS_ADMITTED : 0));
+	uint16_t entry = bypass_entry(&p->record.bypass);
+	uint32_t relay_idx = DP_BYPASS_RELAY(entry);
 
 	if (*entry_of(a, p) != entry)
 		*entry_of(a, p) = entry;

@@ -104,6 +104,39 @@ static void test_bypass_when_a_tunnel_is_narrow_then_only_through_a_wide_relay(v
 	assert_false(l->peer.bypass.is_wanted || l->peer.is_narrow);
 }
 
+static void test_bypass_when_edged_restarts_then_it_stays_until_the_repair(void **state)
+{
+	static const struct {
+		uint32_t loss_pct, mtu, relay_mtu;
+	} row[] = {{100, 1420, 1420}, {100, 1420, 600}, {40, 1420, 1420}, {0, 600, 1420}};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(row) / sizeof(row[0]); i++)
+		for (uint32_t rtt_ms = 0; rtt_ms <= 150; rtt_ms += 75) {
+			struct line *l = begin(2, true);
+			uint16_t entry;
+
+			net.mesh.device_mtu = 1420;
+			l->facts.may_bypass = l->facts.is_mapped = true;
+			l->relay_idx = 7;
+			l->rtt_ms = rtt_ms;
+			l->loss_pct = row[i].loss_pct;
+			l->mtu = row[i].mtu;
+			l->relay_mtu = row[i].relay_mtu;
+			run(30000);
+			entry = bypass_entry(&l->peer.bypass);
+			l->peer = (struct prober_peer)PROBER_PEER_INIT;
+			bypass_adopt(&l->peer.bypass, entry);
+			for (uint32_t t = 0; t < 60000; t += TICK_MS, tick())
+				if (!l->peer.bypass.is_used || !l->peer.bypass.is_admitted)
+					fail_msg("row %zu: the bypass ends after %u ms", i, t);
+			l->loss_pct = 0;
+			l->mtu = 1420;
+			run(2 * BYPASS_STABLE_MS);
+			assert_false(l->peer.bypass.is_used);
+		}
+}
+
 static void test_bypass_when_its_relay_fails_then_another_or_cut(void **state)
 {
 	struct line *l = begin(2, true);
@@ -146,6 +179,7 @@ int main(void)
 			test_bypass_when_a_tunnel_is_lossy_then_only_through_a_clean_relay),
 		cmocka_unit_test(
 			test_bypass_when_a_tunnel_is_narrow_then_only_through_a_wide_relay),
+		cmocka_unit_test(test_bypass_when_edged_restarts_then_it_stays_until_the_repair),
 		cmocka_unit_test(test_bypass_when_its_relay_fails_then_another_or_cut),
 		cmocka_unit_test(
 			test_bypass_when_an_unwatched_peer_sends_through_a_relay_then_it_is_admitted),
