@@ -57,7 +57,8 @@ static enum gossip_state state_of(const struct agent_region *r, const struct nod
 	return is_down(r, id) ? GOSSIP_SUSPECT : GOSSIP_ALIVE;
 }
 
-bool agent_region_is_bypassed(const struct agent *a, const char *name)
+/* Does traffic reach a node of that region through a relay? */
+static bool is_bypassed(const struct agent *a, const char *name)
 {
 	for (const struct probed *p = a->view->probed; p; p = p->hh.next)
 		if (p->record.bypass.is_used && !strcmp(p->region, name))
@@ -151,7 +152,7 @@ void agent_regions_tick(struct agent *a)
 		struct agent_region *r = a->regions->r[i];
 		bool is_gone = r->is_dead && agent_region_is_gone(a, r->name);
 
-		if (r->is_unheard && !agent_region_is_bypassed(a, r->name))
+		if (r->is_unheard && !is_bypassed(a, r->name))
 			judge_again(a, r->name);
 		if (is_gone != r->is_gone)
 			gossip_core_set_region_gone(a->core, r->name, is_gone);
@@ -346,7 +347,7 @@ void agent_regions_region(struct agent *a, const struct gossip_region *g)
 	if (!r)
 		return;
 	was = *r;
-	r->is_unheard = g->is_dead && !was.is_dead && agent_region_is_bypassed(a, r->name);
+	r->is_unheard = g->is_dead && !was.is_dead && is_bypassed(a, r->name);
 	r->is_dead = g->is_dead && !r->is_unheard;
 	r->down_count = g->down_count < GOSSIP_DOWN_MAX ? g->down_count : GOSSIP_DOWN_MAX;
 	memcpy(r->down, g->down, sizeof(r->down));

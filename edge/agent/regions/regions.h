@@ -55,8 +55,6 @@ bool agent_bgp_record(const struct agent *a, const struct node_id *id,
 
 /* ---- regions_store.c */
 void agent_regions_load(struct agent *a);
-/* Does traffic reach a node of that region through a relay? */
-bool agent_region_is_bypassed(const struct agent *a, const char *name);
 /* Tells the core which regions are gone, and stores the summaries that are due. */
 void agent_regions_tick(struct agent *a);
 void agent_regions_store(struct agent *a, bool is_last);

@@ -8,36 +8,39 @@
 
 #define BEHIND_MS 5000 /* a summary takes a moment */
 
+static const struct agent_region *find_region(const struct agent *a, const char *name)
+{
+	for (size_t i = 0; a->regions && i < a->regions->count; i++)
+		if (!strcmp(a->regions->r[i]->name, name))
+			return a->regions->r[i];
+	return NULL;
+}
+
 bool agent_region_look(const struct agent *a, const char *name, struct agent_region_view *ret_view)
 {
-	struct agent_region_view v = {0};
+	const struct agent_region *r = find_region(a, name);
 
-	for (size_t i = 0; a->regions && i < a->regions->count; i++) {
-		const struct agent_region *r = a->regions->r[i];
-
-		if (strcmp(r->name, name) != 0 || !r->summary)
-			continue;
-		v.version = r->version;
-		v.nodes = r->summary->node_count;
-		v.services = r->summary->service_count;
-		v.ways = r->summary->way_count;
-		v.keys = r->summary->keys;
-		for (size_t k = 0; k < v.services; k++)
-			v.backends += r->summary->service[k].backends;
-		*ret_view = v;
-		return true;
-	}
-	return false;
+	if (!r || !r->summary)
+		return false;
+	*ret_view = (struct agent_region_view){.version = r->version,
+					       .nodes = r->summary->node_count,
+					       .services = r->summary->service_count,
+					       .ways = r->summary->way_count,
+					       .keys = r->summary->keys};
+	for (size_t k = 0; k < r->summary->service_count; k++)
+		ret_view->backends += r->summary->service[k].backends;
+	return true;
 }
 
 static void add_region(const struct agent *a, const struct gossip_region *g, struct problem_list *l)
 {
+	const struct agent_region *r = find_region(a, g->name);
 	uint64_t now = agent_now_ms(a);
 	char name[MODEL_NAME_MAX];
 
 	if (g->is_dead && agent_region_is_gone(a, g->name))
 		return;
-	if (g->is_dead && agent_region_is_bypassed(a, g->name))
+	if (r && r->is_unheard)
 		agent_region_cut_problem(l, a->cfg.self.region, g->name);
 	else if (g->is_dead)
 		problem_add(l, PROBLEM_REGION_DEAD, PROBLEM_OF(.item = g->name),
