@@ -79,16 +79,16 @@ static void find_lost(const struct ectl_line *l, struct ctl_client *c, char *ret
 	}
 }
 
-/* Adds the names of the node or the region's nodes to `drained`. True if no other edge attracts clients; false if that cannot be told. */
-static bool has_last_edge(const struct ectl_line *l, struct ctl_client *c, json_t *drained)
+static bool is_target(const struct ectl_line *l, const msgpack_object *node)
 {
 	const char *key = strcmp(l->command->noun, "region") ? "name" : "region";
-	const msgpack_object *result;
-	bool is_last = true;
-	struct err e;
 
-	if (ectl_call(c, "node.list", &l->args, &result, &e))
-		return false;
+	return !strcmp(ectl_str(node, key), l->args.name);
+}
+
+/* Does an edge outside the drain attract clients? `result` is that of node.list. */
+static bool has_other_edge(const struct ectl_line *l, const msgpack_object *result)
+{
 	for (size_t i = 0; i < ectl_count(result, "nodes"); i++) {
 		const msgpack_object *n = ectl_at(result, "nodes", i);
 		bool is_up = !strcmp(ectl_str(n, "state"), "alive") ||
@@ -96,12 +96,10 @@ static bool has_last_edge(const struct ectl_line *l, struct ctl_client *c, json_
 		bool is_drained = ectl_bool(n, "is_drained") &&
 				  strcmp(ectl_str(n, "drained_part"), "backends") != 0;
 
-		if (!strcmp(ectl_str(n, key), l->args.name))
-			json_object_set_new(drained, ectl_str(n, "name"), json_true());
-		else if (ectl_bool(n, "is_edge") && is_up && !is_drained)
-			is_last = false;
+		if (!is_target(l, n) && ectl_bool(n, "is_edge") && is_up && !is_drained)
+			return true;
 	}
-	return is_last;
+	return false;
 }
 
 /* Finds a VIP that only the `drained` edges announce over BGP. */
@@ -132,10 +130,21 @@ static bool find_unannounced(struct ctl_client *c, const json_t *drained, char v
 
 static bool may_drain_edges(const struct ectl_line *l, struct ctl_client *c)
 {
-	json_t *drained = ectl_need(json_object());
 	char vip[ECTL_TEXT_MAX], what[200] = "";
+	const msgpack_object *result;
+	json_t *drained;
+	struct err e;
 
-	if (has_last_edge(l, c, drained) && l->args.edge_only)
+	if (ectl_call(c, "node.list", &l->args, &result, &e))
+		return true;
+	drained = ectl_need(json_object());
+	for (size_t i = 0; i < ectl_count(result, "nodes"); i++) {
+		const msgpack_object *n = ectl_at(result, "nodes", i);
+
+		if (is_target(l, n))
+			json_object_set_new(drained, ectl_str(n, "name"), json_true());
+	}
+	if (l->args.edge_only && !has_other_edge(l, result))
 		snprintf(what, sizeof(what),
 			 "no other edge is in service and reachable, so clients may lose all VIPs");
 	else if (find_unannounced(c, drained, vip))
