@@ -5,6 +5,7 @@ import paths
 import series
 from faults import DETOUR_S, INTERNET, Fault
 from mesh import EDGE, HOME, OUT, ROUTER, WORKER
+from oracle import BYPASS_S
 from steps import added, deleted, full_queue, nft, no_gre, program, shell, vpn
 
 WIREGUARD = "udp dport 51820"
@@ -110,25 +111,33 @@ fault("series", "series", "", script=series.run)
 # No client's flow leaves its region (promise 18).
 LOCAL = "origin=home near!=0 dial=default app!=one-way|polls max-conns!=4"
 LOCAL += " overflow=default spill=default"
-BYPASS_S = 3
+WITH_BYPASS = dict(needs="regions=3|4", outage_s=BYPASS_S, spares=LOCAL)
+DRAINABLE = "announce=routed|bgp far=all near!=0 dial=default"
+CUT = paths.cut("lab_separate fra nyc")
 
 
-def path_fault(name, damage, needs, **options):
+def path_fault(name, *steps, needs, **options):
     options.update(needs=f"old=none {needs}", hits=lambda backend: False)
-    fault("regions", f"regions-{name}", "tunnel", damage, **options)
+    fault("regions", f"regions-{name}", "tunnel", *steps, **options)
 
 
 for name, damage in {
-    "cut": paths.cut("lab_separate fra nyc"),
+    "cut": CUT,
     "cut-outward": paths.cut("lab_cut_path fra nyc"),
     "cut-inward": paths.cut("lab_cut_path nyc fra"),
     "flapping": paths.flapping("lab_separate fra nyc"),
 }.items():
-    path_fault(name, damage, "regions=3|4", outage_s=BYPASS_S, spares=LOCAL)
-    path_fault(f"{name}-without-bypass", damage, f"regions=2 {LOCAL}")
+    path_fault(name, damage, **WITH_BYPASS)
+    path_fault(f"{name}-without-bypass", damage, needs=f"regions=2 {LOCAL}")
+
+path_fault("cut-relay-restarted", CUT, paths.relays_restarted(), **WITH_BYPASS)
+# With hash=source, the clients of the drained period stay in the distant region.
+for name, pause_s in {"cut-at-undrain": 0.1, "cut-after-undrain": 2}.items():
+    needs = f"regions=3|4 hash!=source {DRAINABLE} {LOCAL}"
+    path_fault(name, paths.recently_undrained(pause_s), CUT, needs=needs)
 
 # A lossy path is bypassed only after about 10 s, so only local services are judged.
-path_fault("lossy", paths.cut("lab_cut_path fra nyc 40"), f"regions!=1 {LOCAL}")
+path_fault("lossy", paths.cut("lab_cut_path fra nyc 40"), needs=f"regions!=1 {LOCAL}")
 
 for options in [], ["--edge-only"], ["--backends-only"]:
     fault(
@@ -137,6 +146,6 @@ for options in [], ["--edge-only"], ["--backends-only"]:
         "",
         paths.region_drained(*options),
         hits=lambda backend: backend.node.region == HOME,
-        needs="announce=routed|bgp old=none far=all near!=0 dial=default",
+        needs=f"old=none {DRAINABLE}",
         is_change=True,
     )

@@ -28,6 +28,8 @@ OLD_RETEST_S = 2.5
 # A flow that was under way when a fault began belongs to that fault.
 UNDER_WAY_S = 0.5
 NOISE_MIN = 20
+BYPASS_S = 3
+UNDRAIN_CUTS = "regions-cut-at-undrain|regions-cut-after-undrain"
 
 
 def lost(results):
@@ -274,6 +276,12 @@ class Oracle:
                     f" ({stream.protocol} from {stream.region})"
                 )
 
+    def _awaits_bypass(self, mishap, backend):
+        """A flow that a drain has left in a distant region crosses the cut."""
+        began = self.case.began
+        is_across = self.has(f"variant={UNDRAIN_CUTS}") and backend.node.region == "nyc"
+        return is_across and began < mishap.until and mishap.since < began + BYPASS_S
+
     def established_flows(self):
         for mishap in (m for holder in self.case.holders for m in holder.mishaps):
             backend, period = self.service.backends[mishap.server], mishap[:2]
@@ -292,7 +300,7 @@ class Oracle:
                 causes += [victim.failing for victim in self.broken]
             if not is_final and not mishap.what.startswith("moved"):
                 causes.append(self.service.outages)
-                if self._is_cut():
+                if self._is_cut() or self._awaits_bypass(mishap, backend):
                     continue
             if not any(cause.overlap(*period) for cause in causes):
                 at_s = mishap.until - self.case.began

@@ -3,13 +3,19 @@
 
 import concurrent.futures
 import threading
+import time
 
 from mesh import EDGE, HOME
+from oracle import BYPASS_S, UNDER_WAY_S, lost
 from steps import step
+
+DRAINED_S = 5
+UNLISTED_LOSS_S = 1.5  # With the lab's long timers, a bypass begins within this time.
 
 
 @step
 def cut(backend, command):
+    backend.mesh.cut_began = time.monotonic()
     backend.mesh.lab(command)
     yield
     backend.mesh.lab("lab_reconnect")
@@ -39,3 +45,35 @@ def region_drained(backend, *options):
     backend.mesh.ctl(EDGE, "region", "drain", HOME, *options)
     yield
     backend.mesh.ctl(EDGE, "region", "undrain", HOME)
+
+
+@step
+def recently_undrained(backend, pause_s):
+    with region_drained()(backend):
+        time.sleep(DRAINED_S)
+    time.sleep(pause_s)
+    yield
+
+
+def has_lost_only_to_unlisted_owner(case):
+    """See docs/adr/0036-distant-flows.md."""
+    return case.has("variant=regions-cut-at-undrain") and all(
+        case.mesh.cut_began - UNDER_WAY_S < result.sent < case.began + UNLISTED_LOSS_S
+        for result in lost(case.results(case.calm_until))
+    )
+
+
+@step
+def relays_restarted(backend):
+    """Restart edged on all nodes that can relay between the first two regions."""
+    mesh, random = backend.mesh, backend.service.random
+    relays = [node.name for node in mesh.nodes if node.region in mesh.regions[2:]]
+    signal, pause_s = random.choice(("USR1", "KILL")), random.choice((0, 8))
+    time.sleep(BYPASS_S + 1)  # The outage of the cut must not excuse the restart.
+    print(f"# SIG{signal} stops edged on {' '.join(relays)} for {pause_s} s")
+    for relay in relays:
+        mesh.lab(f"lab_kill {relay} edged {signal}")
+    time.sleep(pause_s)
+    for relay in relays:
+        mesh.lab(f"start_edged {relay}")
+    yield
