@@ -42,6 +42,7 @@ static void put_vip(const struct ctl_look *l, const struct route_announcers *all
 	ctl_key_text(o, "vip", ip_text(vip, text));
 	for (size_t r = 0; r <= EXPORT_ANNOUNCED; r++)
 		ctl_key_uint(o, result_name[r], all->tally[r]);
+	ctl_key_uint(o, "unheard", all->unheard);
 	ctl_key_array(o, "edges");
 	for (const struct route_announcer *e = all->edge; e < all->edge + all->count; e++) {
 		if (e->result == ANNOUNCER_OUTSIDE ||

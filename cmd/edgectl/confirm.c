@@ -122,7 +122,8 @@ static bool find_unannounced(struct ctl_client *c, const json_t *drained, char v
 				   json_object_get(drained, ectl_str(edge, "node"));
 		}
 		ectl_text(a, "vip", vip);
-		if (leaving && leaving == ectl_uint(a, "announced") + ectl_uint(a, "unknown"))
+		if (leaving && leaving == ectl_uint(a, "announced") + ectl_uint(a, "unknown") -
+						  ectl_uint(a, "unheard"))
 			return true;
 	}
 	return false;

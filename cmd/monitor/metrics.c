@@ -236,6 +236,9 @@ static void put_bgp(struct out *o, const json_t *status)
 			sample(o, number(row, result[k]), "vip", ctl_text_of(row, "vip"), "state",
 			       result[k], NULL);
 	}
+	family(o, "edge_vip_unheard_edges", GAUGE, "Unknown edges that this node does not hear.");
+	json_array_foreach(vips, i, row)
+		sample(o, number(row, "unheard"), "vip", ctl_text_of(row, "vip"), NULL);
 	family(o, "edge_vip_announced", GAUGE, "Whether an edge exports a route for a VIP.");
 	json_array_foreach(vips, i, row) json_array_foreach(json_object_get(row, "edges"), k, edge)
 	{

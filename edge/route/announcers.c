@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "edge/route/majority.h"
+
 bool route_announcers_seek(struct route_announcers *all, const struct route_vip *vip)
 {
 	bool has_edge = false;
@@ -18,9 +20,9 @@ bool route_announcers_seek(struct route_announcers *all, const struct route_vip 
 		    (n->node.vips.is_told && !model_prefixes_have(&n->node.vips, &vip->addr)))
 			continue;
 		e->result = model_bgp_result(&e->bgp, &e->at, &vip->addr);
-		/* A summary calls its dead nodes suspect. */
-		if (!route_node_is_up(n) && (n->state != GOSSIP_SUSPECT || n->is_summary))
+		if (!route_node_counts(n))
 			e->result = EXPORT_WITHDRAWN;
+		all->unheard += route_node_is_unheard(n);
 		all->tally[MIN(e->result, EXPORT_ANNOUNCED)]++;
 		has_edge = true;
 	}
@@ -73,7 +75,7 @@ void route_announcers_problems(struct route_announcers *all, const struct route_
 		const struct route_announcer *e = all->edge;
 
 		route_announcers_seek(all, &v->vip[i]);
-		if (all->tally[EXPORT_ANNOUNCED] || all->tally[EXPORT_UNKNOWN] ||
+		if (all->tally[EXPORT_ANNOUNCED] || all->tally[EXPORT_UNKNOWN] > all->unheard ||
 		    !all->tally[EXPORT_MISSING])
 			continue;
 		while (e->result != EXPORT_MISSING)
@@ -85,8 +87,8 @@ void route_announcers_problems(struct route_announcers *all, const struct route_
 				l, PROBLEM_VIP_NOT_ANNOUNCED,
 				PROBLEM_OF(.vip = v->vip[i].addr, .node = e->node->node.name,
 					   .fix = problem_info(PROBLEM_BGP_NOT_ANNOUNCING)->fix),
-				"vip %s is not announced by any edge: on %s, %s",
-				ip_text(&v->vip[i].addr, ip), e->node->node.name,
-				cause_of(&e->bgp.daemon));
+				"vip %s is not announced by any %sedge: on %s, %s",
+				ip_text(&v->vip[i].addr, ip), all->unheard ? "reachable " : "",
+				e->node->node.name, cause_of(&e->bgp.daemon));
 	}
 }

@@ -11,7 +11,7 @@
 
 struct route_announcer {
 	const struct route_node *node;
-	bool has_record;
+	bool has_record; /* never of an unheard node, whose results are therefore unknown */
 	struct model_bgp bgp;
 	struct model_bgp_run at;
 	uint8_t result; /* enum model_export, for the last VIP */
@@ -20,6 +20,7 @@ struct route_announcers {
 	struct route_announcer *edge;
 	size_t count;
 	size_t tally[EXPORT_ANNOUNCED + 1]; /* of the results */
+	size_t unheard;			    /* those of the unknown edges that may be down */
 };
 
 /* Sets the results and the tally. VIPs must ascend. False: no edge may announce this one. O(edges) */

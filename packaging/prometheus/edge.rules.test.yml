@@ -94,6 +94,9 @@ tests:
     input_series:
       - {series: 'edge_vip_edges{vip="lost", state="announced"}', values: '0x5'}
       - {series: 'edge_vip_edges{vip="lost", state="missing"}', values: '1x5'}
+      - {series: 'edge_vip_edges{vip="lost", state="unknown"}', values: '1x5'}
+      - {series: 'edge_vip_unheard_edges{vip="lost"}', values: '1x5'}
+      - {series: 'edge_vip_unheard_edges{vip="static"}', values: '0x5'}
       - {series: 'edge_vip_edges{vip="static", state="announced"}', values: '0x5'}
       - {series: 'edge_vip_edges{vip="static", state="unknown"}', values: '1x5'}
       - {series: 'edge_vip_announced{vip="lost", node="a"}', values: '0x5'}

@@ -73,7 +73,7 @@ groups:
           summary: 'Two regions reach each other only through a third'
           description: 'Run edgectl status to see which regions.'
       - alert: EdgeVipNotAnnounced
-        expr: max by (vip) (edge_vip_edges{state=~"announced|unknown"}) == 0
+        expr: max by (vip) (sum without (state) (edge_vip_edges{state=~"announced|unknown"}) - edge_vip_unheard_edges) == 0
         for: 30s
         labels: {severity: critical}
         annotations:

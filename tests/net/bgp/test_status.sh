@@ -4,6 +4,7 @@
 # Long: a fault is reported after some seconds
 . tests/net/net.sh
 . tests/lab/bgp.sh
+. tests/lab/paths.sh
 
 V4=198.51.100.70 V6=2001:db8:100::70
 lab_up
@@ -61,6 +62,13 @@ configure ams-1 's/if krt_metric/if source = RTS_INHERIT \&\& krt_metric/; $a pr
 lab_ctl nyc-1 node drain nyc-1 >/dev/null
 ok 'a covering route announces a VIP' soon routes_are nyc-1 $V4/32 withdrawn 2001:db8::/32 withdrawn
 ok '... and a drained edge has no problem' soon problems_are nyc-1
+
+lab_separate ams nyc
+ok 'an edge that is not heard is unknown' soon routes_are ams-1 $V4/32 unknown 2001:db8::/32 unknown
+ok '... and has a metric' soon has_metric "edge_vip_unheard_edges{vip=\"$V4\"} 1"
+ok '... and a drain does not rely on it' like "$(lab_ctl ams-1 node drain ams-1 2>&1)" "*no other edge announces vip $V4,*"
+lab_ctl ams-1 node undrain ams-1 >/dev/null
+lab_reconnect
 
 lab_app_kill bird-ams-1 TERM
 lab_app_kill bird-nyc-1 STOP

@@ -88,6 +88,28 @@ static void test_problems_when_one_edge_fails_then_the_other_decides(void **stat
 	}
 }
 
+static void test_result_when_an_edge_is_unheard_then_unknown(void **state)
+{
+	static const struct {
+		struct route_node node;
+		uint8_t result;
+	} rows[] = {
+		{{.state = GOSSIP_DEAD}, EXPORT_UNKNOWN},
+		{{.state = GOSSIP_SUSPECT, .is_summary = true}, EXPORT_UNKNOWN},
+		{{.state = GOSSIP_DEAD, .is_removed = true}, EXPORT_WITHDRAWN},
+		{{.state = GOSSIP_LEFT}, EXPORT_WITHDRAWN},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		struct route_announcer edge = {.node = &rows[i].node};
+
+		route_announcers_seek(&(struct route_announcers){.edge = &edge, .count = 1},
+				      &(struct route_vip){.addr = vip_at(1)});
+		assert_int_equal(edge.result, rows[i].result);
+	}
+}
+
 /* The edges of a drained region keep routes for the clients that a router still attracts. */
 static void test_problems_when_an_edge_is_drained_then_only_its_routes_matter(void **state)
 {
@@ -168,6 +190,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_runs_when_the_record_is_full_then_the_rest_is_unknown),
+		cmocka_unit_test(test_result_when_an_edge_is_unheard_then_unknown),
 		cmocka_unit_test(test_problems_when_one_edge_fails_then_the_other_decides),
 		cmocka_unit_test(test_problems_when_an_edge_is_drained_then_only_its_routes_matter),
 		cmocka_unit_test(test_query_when_replies_are_unusual_then_they_are_classified),
