@@ -179,6 +179,34 @@ static void show_other_unknown(struct wait *w, const json_t *names)
 	}
 }
 
+static bool is_drained_node(const struct wait *w, const json_t *names, const char *node)
+{
+	for (size_t i = 0; i < json_array_size(names); i++)
+		if (!strcmp(json_string_value(json_array_get(names, i)), node))
+			return true;
+	return !strcmp(w->target.name, node);
+}
+
+/* A hung BGP daemon does not delay the wait, but routers keep its routes until their sessions time out. */
+static void warn_of_silent_bgp(const struct wait *w, const json_t *names)
+{
+	const struct ctl_args args = {.has = CTL_BIT(limit), .limit = 1};
+	const msgpack_object *r;
+	struct err e;
+
+	if (ectl_call(w->client, "status", &args, &r, &e))
+		return;
+	for (size_t i = 0; i < ectl_count(r, "bgp"); i++) {
+		const msgpack_object *edge = ectl_at(r, "bgp", i);
+
+		if (!strcmp(ectl_str(edge, "daemon"), "silent") &&
+		    is_drained_node(w, names, ectl_str(edge, "node")))
+			ectl_error_line("edgectl: warning: the BGP daemon of %s does not respond, "
+					"so routers may still send clients there",
+					ectl_str(edge, "node"));
+	}
+}
+
 /* One object: the answer to the drain, is_done, and the progress. */
 static void print_json(const struct wait *w, const char *text, const msgpack_object *r)
 {
@@ -231,6 +259,8 @@ static int drain_and_wait(const struct ectl_line *l, struct ctl_client *c, const
 		print_json(&w, text, result);
 	if (nodes && !ectl_has(result, "flows"))
 		show_other_unknown(&w, nodes);
+	if (strcmp(l->command->noun, "backend") != 0 && !l->args.backends_only)
+		warn_of_silent_bgp(&w, nodes);
 	return 0;
 }
 

@@ -86,5 +86,6 @@ lab_kill ams-1 edged USR1
 lab_start ams-1 edged
 ok 'an edge without BGP is unknown' soon routes_are ams-1 unknown missing unknown missing
 ok '... so it may still get clients' soon problems_are ams-1 "warning: edge nyc-1 does not announce vip $V4 and 1 more: the BGP daemon does not respond."
+ok 'a wait says that a frozen BIRD may still export routes' like "$(drain nyc-1 --wait=60s)" '*BGP daemon of nyc-1 does not respond*'
 lab_app_kill bird-nyc-1
 tap_end
