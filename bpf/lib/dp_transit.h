@@ -118,20 +118,20 @@ __noinline int dp_transit_offered(struct dp_work *w, __u32 svc_idx, __u32 edge_i
 {
 	struct dp_transit *t = dp_transit_get();
 	struct dp_svc *svc = dp_svc_get(svc_idx);
-	const __u8 *client;
-	__u32 lane;
+	__u32 lane = DP_HANDSHAKE_LANE(svc_idx, edge_idx);
 
 	if (!t || !w || !svc || dp_may_drop_all_acks(svc->pps) ||
 	    dp_may_drop_all_acks(svc->source_pps))
 		return 0;
-	client = is_reply ? w->pkt.dst : w->pkt.src;
-	if (!dp_transit_knows(t->proved, client, 0))
+	const __u8 *client = is_reply ? w->pkt.dst : w->pkt.src;
+	const __u16 place = (__u16)(dp_transit_place(client) + 1);
+	/* Clients of other services may evict the client for which the lane waits. */
+	if (!dp_transit_knows(t->proved, client, 0) && t->offered[lane] != place)
 		return 0;
-	lane = DP_HANDSHAKE_LANE(svc_idx, edge_idx);
 	if (t->edge_idx[lane] != edge_idx)
 		t->edge_idx[lane] = (__u16)edge_idx;
 	if (!t->offered[lane])
-		t->offered[lane] = (__u16)(dp_transit_place(client) + 1);
+		t->offered[lane] = place;
 	dp_lanes_mark(&t->handshake[DP_MASK_OF(lane)].tried, DP_BIT_OF(lane));
 	return 0;
 }

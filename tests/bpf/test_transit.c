@@ -155,6 +155,26 @@ static void test_return_when_direct_then_handshakes_show_which_way_works(void **
 	}
 }
 
+static void test_handshake_when_its_client_is_evicted_then_the_lane_still_waits(void **state)
+{
+	struct bf *b = *state;
+	struct dp_transit *t;
+
+	bf_need(b);
+	t = fresh_marks(b);
+	client_sends(b, 42000, SYN);
+	way_of_reply(b, 42000, SYN | ACK);
+	assert_int_equal(t->handshake[DP_MASK_OF(LANE)].tried, 0);
+	client_sends(b, 42000, ACK);
+	for (uint16_t port = 42001; port < 42004; port++) {
+		t->handshake[DP_MASK_OF(LANE)].tried = 0;
+		client_sends(b, port, SYN);
+		way_of_reply(b, port, SYN | ACK);
+		assert_int_equal(t->handshake[DP_MASK_OF(LANE)].tried, DP_BIT_OF(LANE));
+		memset(t->proved, 0xff, sizeof(t->proved)); /* clients of other services */
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -164,6 +184,8 @@ int main(void)
 			test_drop_when_the_node_is_at_fault_then_its_service_is_marked, setup),
 		cmocka_unit_test_setup(test_return_when_direct_then_handshakes_show_which_way_works,
 				       setup),
+		cmocka_unit_test_setup(
+			test_handshake_when_its_client_is_evicted_then_the_lane_still_waits, setup),
 	};
 
 	return cmocka_run_group_tests(tests, bf_group_setup, bf_group_teardown);
