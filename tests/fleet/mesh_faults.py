@@ -131,8 +131,9 @@ for name, damage in {
     path_fault(f"{name}-without-bypass", damage, needs=f"regions=2 {LOCAL}")
 
 path_fault("cut-relay-restarted", CUT, paths.relays_restarted(), **WITH_BYPASS)
+# The routes return up to 2.5 s after the undrain.
 # With hash=source, the clients of the drained period stay in the distant region.
-for name, pause_s in {"cut-at-undrain": 0.1, "cut-after-undrain": 2}.items():
+for name, pause_s in {"cut-at-undrain": 0.1, "cut-after-undrain": 4.5}.items():
     needs = f"regions=3|4 hash!=source {DRAINABLE} {LOCAL}"
     path_fault(name, paths.recently_undrained(pause_s), CUT, needs=needs)
 

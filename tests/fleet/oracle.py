@@ -277,9 +277,10 @@ class Oracle:
                 )
 
     def _awaits_bypass(self, mishap, backend):
-        """A flow that a drain has left in a distant region crosses the cut."""
+        """A flow crosses the cut if a drain has left its backend or edge in nyc."""
         began = self.case.began
         is_across = self.has(f"variant={UNDRAIN_CUTS}") and backend.node.region == "nyc"
+        is_across |= self.has("announce=bgp variant=regions-cut-at-undrain")
         return is_across and began < mishap.until and mishap.since < began + BYPASS_S
 
     def established_flows(self):
