@@ -62,7 +62,8 @@ def generated_labs(planner, preset, count, seconds):
     """Yield labs until they have `count` cases or, without a count, for `seconds`."""
     deadline, left = time.monotonic() + seconds, count or sys.maxsize
     while left > 0:
-        cases = planner.lab(preset.service_cases, preset.mesh_cases, left)
+        most = planner.coverage.useful_cases() if count == ALL_PAIRS else left
+        cases = planner.lab(preset.service_cases, preset.mesh_cases, most)
         left -= len(cases)
         yield cases
         if count == ALL_PAIRS and planner.coverage.is_complete():

@@ -18,6 +18,7 @@ BOLDNESS = dict(
 # This share of the cases has no policy.
 PLAIN_SHARE = 0.25
 ROUND_CANDIDATES = 150
+LAB_CASES_MIN = 60
 
 VALUES = [(name, value) for name in CHOICES for value in CHOICES[name].needs]
 BIT = {value: 1 << i for i, value in enumerate(VALUES)}
@@ -122,6 +123,11 @@ class Coverage:
 
     def is_complete(self):
         return not any(self.missing.values())
+
+    def useful_cases(self):
+        """The last pairs need further layouts, but only a few cases in each."""
+        pairs = sum(mask.bit_count() for mask in self.missing.values()) // 2
+        return max(pairs, LAB_CASES_MIN)
 
     def gain(self, bit, mask):
         return (self.missing[bit] & mask).bit_count()

@@ -20,7 +20,8 @@ def in_help(pattern, *command):
 def generate(seed, count):
     planner, preset, cases = plan.Planner(seed, ""), PRESETS["fleet"], []
     while len(cases) < count:
-        cases += planner.lab(preset.service_cases, preset.mesh_cases, count)
+        most = planner.coverage.useful_cases()
+        cases += planner.lab(preset.service_cases, preset.mesh_cases, most)
     return cases, planner.coverage
 
 
