@@ -165,6 +165,13 @@ static enum fault unreplied(const struct verdict_port *p, const struct verdict_e
 	return FAULT_MUTE;
 }
 
+/* A host's errors may be another application's, so each finding needs a further client that deserves a reply. */
+static bool are_errors_its_own(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	return x->is_guest || p->fault || p->share.is_inherited ||
+	       p->silence.witness_ms + VERDICT_ROUND_MS >= p->examine_ms;
+}
+
 /* The requests reach a UDP socket, or may do so. */
 static struct verdict_finding examine_replies(const struct verdict_port *p,
 					      const struct verdict_exam *x, uint64_t now_ms)
@@ -182,7 +189,7 @@ static struct verdict_finding examine_replies(const struct verdict_port *p,
 		return NOTHING;
 	if (has_send_errors(p, x) && udp_requests(p, x) && p->past.answered_ms &&
 	    verdict_port_is_witnessed(p, now_ms))
-		return INFERRED(fault);
+		return are_errors_its_own(p, x) ? INFERRED(fault) : UNDECIDED;
 	return unproven(p);
 }
 

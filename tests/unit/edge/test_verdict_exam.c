@@ -227,6 +227,22 @@ static void test_an_earlier_examination_names_the_hop_of_a_host_without_requests
 	assert_int_equal(verdict_examine(&port, &idle, now_ms).fault, FAULT_MUTE);
 }
 
+static void test_a_last_poll_amid_junk_is_not_lost_by_another_applications_errors(void **state)
+{
+	const struct scene poll = {.traits = UDP | NO_PROBES, .exam = {ARRIVES}};
+	const struct scene junk = {.traits = UDP | NO_PROBES | STRANGER,
+				   .exam = {ARRIVES, .send_errors = 30}};
+
+	(void)state;
+	begin(UDP);
+	while (!verdict_port_is_witnessed(&port, now_ms))
+		step(&poll, true);
+	for (unsigned ms = 0; ms < 8000; ms += STEP_MS) {
+		step(&junk, true);
+		assert_int_equal(port.fault, FAULT_NONE);
+	}
+}
+
 static void test_the_flows_of_a_failed_sibling_do_not_count_as_added_junk(void **state)
 {
 	const struct verdict_flows more = {
@@ -444,6 +460,8 @@ static void test_an_allow_list_explains_the_shortfall_after_its_strangers_have_l
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(
+			test_a_last_poll_amid_junk_is_not_lost_by_another_applications_errors),
 		cmocka_unit_test(test_a_full_sibling_may_hand_over_only_long_polls),
 		cmocka_unit_test(test_the_first_long_polls_of_a_candidate_are_no_fault),
 		cmocka_unit_test(test_junk_is_compared_with_one_region_only),
