@@ -18,32 +18,34 @@ out=${OUT:-build/std}
 log=$out/log
 jobs=${JOBS:-$(($(nproc) > 1 ? 5 : 2))}
 jobs_max=${JOBS:-$((jobs + 5))}
+hz=$(getconf CLK_TCK)
 mkdir -p "$log"
 passed=0 failed=0 skipped=0
 failures=()
 
-name_of() { # ARG
-	local name=${1#*=}
-	name=${name#"$out"/tests/} name=${name#build/}
+# The scheduler asks these questions thousands of times, so the answers must not cost a process.
+declare -A names=() files=() lines=() # argument -> name, argument -> log, "argument WORD" -> the text after "# WORD: "
+describe() { # ARG
+	local path=${1#*=} name word text
+	name=${path#"$out"/tests/} name=${name#build/} name=${name#tests/}
 	[[ $1 != manual=* ]] || name+=,manual
-	echo "${name#tests/}"
+	names[$1]=$name files[$1]=$log/${name//[\/,]/_}.log
+	[[ $path = *.sh ]] || return 0
+	while read -r _ word text; do
+		lines[$1 ${word%:}]=$text
+	done <<<"$(grep -E '^# (Alone|Idle|Places|Limit|Builds|Meshes): ' "$path")"
 }
-file_of() { echo "$log/$(name_of "$1" | tr '/,' '__').log"; } # ARG
-
-has_line() { # ARG WORD: it is a script with a line "# WORD: ..."
-	case ${1#*=} in *.sh) grep -q "^# $2: " "${1#*=}" ;; *) false ;; esac
-}
+has_line() { [ -n "${lines[$1 $2]:-}" ]; } # ARG WORD
 is_idle() { [[ $1 = */sim/* ]] || has_line "$1" Idle; } # ARG
 
 # Its output goes to its log; the exit code, the seconds and the CPU seconds go to a file beside the log.
 run_one() { # ARG
-	local kind='' path=${1#*=} file args=() first=() start=${EPOCHREALTIME/[.,]/} rc limit=''
+	local kind='' path=${1#*=} file args=() first=() start=${EPOCHREALTIME/[.,]/} rc limit
 	case $1 in *=*) kind=${1%%=*} ;; esac
-	file=$(file_of "$1")
+	file=${files[$1]}
 	[ "$kind" != manual ] || export WIREGUARD=manual
 	[ "$kind" = fuzz ] && args=(tests/fuzz/"$(basename "$path")".in)
-	case $path in *.sh) limit=$(sed -n 's/^# Limit: \([0-9]*\) s: .*/\1/p' "$path") ;; esac
-	limit=${limit:-${TEST_TIMEOUT:-600}}
+	limit=${lines[$1 Limit]:-${TEST_TIMEOUT:-600}} limit=${limit%% *}
 	# An idle test can wait long for a CPU, so its limit applies to the CPU time of each process.
 	# Its nice value lets sample_cpu count its time as unused.
 	if is_idle "$1"; then first=(nice -n 19 chrt --idle 0 prlimit "--cpu=$limit") limit=$((limit * 10)); fi
@@ -54,15 +56,14 @@ run_one() { # ARG
 	wait $!
 	rc=$?
 	[ $rc -ne 143 ] || wait $! # it still cleans up
-	awk -v rc=$rc -v us=$((${EPOCHREALTIME/[.,]/} - start)) -v hz="$(getconf CLK_TCK)" \
+	awk -v rc=$rc -v us=$((${EPOCHREALTIME/[.,]/} - start)) -v hz="$hz" \
 		'{ printf "%d %.1f %.1f\n", rc, us / 1e6, ($16 + $17) / hz }' "/proc/$BASHPID/stat" >"$file.end"
 }
 
 report() { # ARG
 	local kind='' name file rc secs cpu p f s
 	case $1 in *=*) kind=${1%%=*} ;; esac
-	name=$(name_of "$1")
-	file=$(file_of "$1")
+	name=${names[$1]} file=${files[$1]}
 	read -r rc secs cpu <"$file.end"
 	rm -f "$file.end"
 	# T selected none of its cases: every plan is empty.
@@ -146,8 +147,13 @@ mount -t bpf bpf "$BF_KEEP" 2>/dev/null || export -n BF_KEEP # not root: each lo
 tests=() alone=() idle=() waiting=()
 for arg; do
 	tests+=("$arg")
-	if [ -z "${WIREGUARD:-}" ] && [[ $arg != *=* ]] && has_line "$arg" Meshes; then tests+=("manual=$arg"); fi
+	describe "$arg"
+	if [ -z "${WIREGUARD:-}" ] && [[ $arg != *=* ]] && has_line "$arg" Meshes; then
+		tests+=("manual=$arg")
+		describe "manual=$arg"
+	fi
 done
+rm -f "${files[@]}" "${files[@]/%/.end}"
 enqueue() { # ARG...
 	local arg n
 	for arg; do
@@ -156,17 +162,15 @@ enqueue() { # ARG...
 		elif has_line "$arg" Alone; then
 			alone+=("$arg") places[$arg]=$jobs
 		else
-			waiting+=("$arg") n=''
-			case ${arg#*=} in *.sh) n=$(sed -n 's/^# Places: \([0-9]*\): .*/\1/p' "${arg#*=}") ;; esac
-			places[$arg]=${n:-1}
+			waiting+=("$arg") n=${lines[$arg Places]:-1}
+			places[$arg]=${n%%:*}
 		fi
 	done
 }
 builder='' built_folder='' unbuilt=()
 for arg in "${tests[@]}"; do
-	rm -f "$(file_of "$arg")" "$(file_of "$arg").end"
 	if has_line "$arg" Builds; then
-		builder=$arg built_folder=$(sed -n 's/^# Builds: \([^:]*\): .*/\1/p' "${arg#*=}")
+		builder=$arg built_folder=${lines[$arg Builds]%%:*}
 	fi
 	if [ -n "$builder" ] && [[ $arg = "$built_folder"/* ]]; then unbuilt+=("$arg"); else enqueue "$arg"; fi
 done
@@ -179,6 +183,7 @@ start() { # ARG
 # always come before it.
 start_next() {
 	local i arg free kept=0
+	[ $taken -lt "$jobs" ] || return 1
 	for arg in "${waiting[@]}"; do [ "${places[$arg]}" -le "$kept" ] || kept=${places[$arg]}; done
 	for arg in "${running[@]}"; do [ "${places[$arg]}" -le 1 ] || kept=1; done
 	for i in "${!waiting[@]}"; do
