@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Each header compiles alone; the packet-map ABI has no hidden padding for either target.
+# Idle: it only compiles
 set -u
 out=${OUT:-build/std}
 bad=0

@@ -8,7 +8,8 @@
 # single CPU. Unless JOBS is set, up to five further tests start while a third of the CPU time is unused.
 # Comment lines in a script change how it runs:
 #   # Alone: why       before all others, with only idle tests beside it
-#   # Idle: why        it reads no clock, so it runs beside the others at idle priority; so do the simulator's tests
+#   # Idle: why        it reads no clock, so it runs beside the others at idle priority; so do the simulator's tests,
+#                      and the unit tests of plans, routes and verdicts
 #   # Places: N: why   it counts as N jobs
 #   # Limit: N s: why  it may take N seconds
 #   # Builds: FOLDER: what    the later tests in FOLDER start when it has passed; only one script can have this line
@@ -36,7 +37,7 @@ describe() { # ARG
 	done <<<"$(grep -E '^# (Alone|Idle|Places|Limit|Builds|Meshes): ' "$path")"
 }
 has_line() { [ -n "${lines[$1 $2]:-}" ]; } # ARG WORD
-is_idle() { [[ $1 = */sim/* ]] || has_line "$1" Idle; } # ARG
+is_idle() { [[ $1 =~ /sim/|/unit/edge/test_(plan|route|verdict) ]] || has_line "$1" Idle; } # ARG
 
 # Its output goes to its log; the exit code, the seconds and the CPU seconds go to a file beside the log.
 run_one() { # ARG

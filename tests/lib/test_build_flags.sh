@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # The programs are built with PIE, full RELRO, a stack protector, fortified libc calls and a stack that is not executable.
 # The Makefile keeps all of these when CFLAGS and LDFLAGS come from the environment or from the command line.
+# Idle: it only compiles
 set -u
 # shellcheck source=tests/lib/tap.sh
 . tests/lib/tap.sh
