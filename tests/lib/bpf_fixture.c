@@ -110,7 +110,7 @@ struct dp_transit *bf_transit(const struct bf *b)
 void bf_put_many(const struct bf *b, const char *map, const uint32_t *keys, const void *values,
 		 uint32_t count)
 {
-	if (bpf_map_update_batch(bf_map(b, map), keys, values, &count, NULL))
+	if (bf_table_put_many(bf_map(b, map), keys, values, count))
 		fail_msg("%s: %s", map, strerror(errno));
 }
 
@@ -421,6 +421,7 @@ static int prepare(uint32_t mesh_l2, struct bf **ret_bf)
 		return -ENOMEM;
 	}
 	resize(b->skel);
+	bpf_map__set_map_flags(b->skel->maps.dp_bport, BPF_F_MMAPABLE); /* to clear it quickly */
 	b->skel->rodata->dp_mesh_l2 = mesh_l2;
 	b->skel->rodata->dp_invite_port = BF_INVITE_PORT;
 	b->skel->rodata->dp_has_segment = 1;

@@ -8,8 +8,12 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/param.h>
 
 #include <cmocka.h>
+
+#define MAPPED_ENTRIES_MIN 512 /* for fewer entries, a mapping costs more than it saves */
 
 static size_t key_bytes(int fd, bool reads_values)
 {
@@ -22,8 +26,53 @@ static size_t key_bytes(int fd, bool reads_values)
 	return info.key_size;
 }
 
+struct mapping {
+	uint8_t *base;
+	size_t bytes, value_bytes, stride;
+};
+
+/* The kernel copies a batch entry by entry, so many entries are written faster through a mapping, if the map allows one. */
+static bool map_for_writing(int fd, uint32_t count, struct mapping *ret)
+{
+	struct bpf_map_info info = {0};
+	uint32_t len = sizeof(info);
+
+	if (count < MAPPED_ENTRIES_MIN || bpf_obj_get_info_by_fd(fd, &info, &len) ||
+	    !(info.map_flags & BPF_F_MMAPABLE))
+		return false;
+	ret->value_bytes = info.value_size;
+	ret->stride = roundup(ret->value_bytes, sizeof(uint64_t));
+	ret->bytes = ret->stride * info.max_entries;
+	ret->base = mmap(NULL, ret->bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	return ret->base != MAP_FAILED;
+}
+
+int bf_table_put_many(int fd, const uint32_t *keys, const void *values, uint32_t count)
+{
+	const uint8_t *value = values;
+	struct mapping m;
+
+	if (!map_for_writing(fd, count, &m))
+		return bpf_map_update_batch(fd, keys, values, &count, NULL);
+	for (uint32_t i = 0; i < count; i++, value += m.value_bytes) {
+		if (keys[i] * m.stride >= m.bytes)
+			fail_msg("the array has no index %u", keys[i]);
+		memcpy(m.base + keys[i] * m.stride, value, m.value_bytes);
+	}
+	return munmap(m.base, m.bytes);
+}
+
 void bf_array_clear(int fd, uint32_t entries, size_t value_bytes)
 {
+	struct mapping m;
+
+	if (map_for_writing(fd, entries, &m)) {
+		assert_true(entries * m.stride <= m.bytes);
+		memset(m.base, 0, entries * m.stride);
+		assert_int_equal(munmap(m.base, m.bytes), 0);
+		return;
+	}
+
 	uint32_t *keys = malloc(entries * sizeof(*keys)), count = entries;
 	void *zero = calloc(entries, value_bytes);
 

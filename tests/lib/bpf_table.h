@@ -10,6 +10,8 @@
 #define BF_TABLE_BYTES 256 /* the most that a key or a value may have */
 
 size_t bf_table_count(int fd);
+/* Returns 0, or a negative number with errno set. */
+int bf_table_put_many(int fd, const uint32_t *keys, const void *values, uint32_t count);
 void bf_table_clear(int fd);
 void bf_array_clear(int fd, uint32_t entries, size_t value_bytes);
 /* Calls cb with each entry; what it has changed is written back if it returns true. */
