@@ -8,7 +8,7 @@
 # Long: an emulated kernel
 export SEEDS=${SEEDS:-5} WALKS=${WALKS:-5} FLOOD=${FLOOD:-20000}
 if [ -z "${VM_BOOT-}" ]; then
-	exec tests/vm/vm.sh --seconds "${SECONDS_MAX:-1200}" "OUT=${OUT:-build/std} SEEDS=$SEEDS WALKS=$WALKS FLOOD=$FLOOD tests/vm/test_bpf.sh"
+	VM_FAST=1 exec tests/vm/vm.sh --seconds "${SECONDS_MAX:-1200}" "OUT=${OUT:-build/std} SEEDS=$SEEDS WALKS=$WALKS FLOOD=$FLOOD tests/vm/test_bpf.sh"
 fi
 export REQUIRE=bpf,net,meta CMOCKA_MESSAGE_OUTPUT=TAP BF_KEEP=/tmp/keep
 mkdir $BF_KEEP && mount -t bpf bpf $BF_KEEP || exit 1

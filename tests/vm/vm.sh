@@ -19,6 +19,7 @@
 # --seconds   all boots together, 600 unless said. 124: not done by then. 125: the machine did not come up, or fell over.
 # VM_CPUS (2), VM_MB (3072): the machine's size. VM_CACHE (build/vm): the folder for downloads.
 # VM_KERNEL_ARGS: more words for the kernel's command line.
+# VM_FAST=1: an amd64 machine runs without the features that are slow to emulate.
 # VM_ICOUNT=1: the machine has one processor, on which each instruction takes a nanosecond. CPU time then counts instructions.
 # VM_CARDS: up to nine of QEMU's network cards. Each has a cable to a virtio card of the same machine; see cards.sh.
 set -eu
@@ -87,9 +88,15 @@ tail --pid=$writing -s 0.1 -f -n +1 "$share/out" &
 shown=$!
 
 if [ "$arch" = amd64 ]; then
-	emulator=(qemu-system-x86_64 -machine q35 -cpu max)
+	cpu=max
 	# An emulator steps through "rep movs" word by word, and leaves the processor for every look at a clock but the TSC.
 	options='console=ttyS0 clearcpuid=rep_good,erms,fsrm tsc=reliable no_timer_check'
+	# These features are slow to emulate, and random addresses make the emulator translate the same libraries again.
+	if [ -n "${VM_FAST-}" ]; then
+		cpu+=,-la57,-pku,-pks,-smap,-avx,-avx2,-erms
+		options+=' norandmaps hardened_usercopy=off cryptomgr.notests'
+	fi
+	emulator=(qemu-system-x86_64 -machine q35 -cpu "$cpu")
 else
 	emulator=(qemu-system-aarch64 -machine virt -cpu neoverse-n1)
 	options=console=ttyAMA0
