@@ -125,15 +125,25 @@ static void test_slow_start_when_backend_returns_then_its_share_rises_in_steps(v
 	node_stop(*state);
 }
 
+/* The kernel's late events about the test's new interfaces wake all backends for a second. */
+static bool do_all_rest(void)
+{
+	return TAILQ_EMPTY(&current->agent->backends->own_awake);
+}
+static bool does_second_rest(void)
+{
+	return !own(8002)->is_awake;
+}
+
 static void test_tick_when_backends_are_idle_then_only_a_faulty_one_stays_awake(void **state)
 {
 	begin(*state, 2, MODEL_CHECK_NONE);
 	fake_clock_run(&current->uv, 2000);
-	assert_true(TAILQ_EMPTY(&current->agent->backends->own_awake));
+	turn_until(do_all_rest);
 	signal_now(8001);
 	fake_clock_run(&current->uv, 2000);
+	turn_until(does_second_rest);
 	assert_true(own(8001)->is_awake);
-	assert_false(own(8002)->is_awake);
 	node_stop(*state);
 }
 
