@@ -293,7 +293,7 @@ static bool has_proven_shortfall(const struct verdict_port *p, const struct verd
 {
 	const struct verdict_share *s = &p->share;
 	bool has_queue = s->is_slow || x->queued || x->drops;
-	bool is_own_loss = (s->is_loss && !s->is_inherited) || p->proof.share;
+	bool is_own_loss = verdict_share_is_own_loss(s) || p->proof.share;
 	bool retests_firewall = p->fault == FAULT_BLOCKED && p->trial_ms;
 	bool is_check_answered = p->l4_proto == IPPROTO_UDP && x->is_answer_due &&
 				 p->round.sign[DP_SIGN_PROBE_ANSWERED] && !x->is_selective;

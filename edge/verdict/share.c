@@ -159,6 +159,11 @@ float verdict_share_evidence(const struct verdict_share *s, float expected)
 		       : 0;
 }
 
+bool verdict_share_is_own_loss(const struct verdict_share *s)
+{
+	return s->is_loss && (!s->is_inherited || s->loss_evidence >= LOSS_EVIDENCE);
+}
+
 bool verdict_share_is_proven(const struct verdict_share *s, bool is_alone)
 {
 	return s->is_loss && s->is_witnessed &&

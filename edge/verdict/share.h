@@ -128,6 +128,8 @@ float verdict_history_flows_per_s(const struct verdict_history *h, uint64_t now_
 
 /* The evidence that the share is well below `expected`: chance explains it once in e^result times. 0: it is not below. */
 float verdict_share_evidence(const struct verdict_share *s, float expected);
+/* Does the port serve fewer flows than it did itself? The added flows of a failed sibling cannot explain that. */
+bool verdict_share_is_own_loss(const struct verdict_share *s);
 /* Is the port's own past enough to call the shortfall a fault? `is_alone`: no comparison can confirm it. */
 bool verdict_share_is_proven(const struct verdict_share *s, bool is_alone);
 

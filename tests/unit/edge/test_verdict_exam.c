@@ -427,6 +427,21 @@ static void test_lucky_siblings_do_not_make_a_run_of_long_polls_a_loss(void **st
 	assert_false(verdict_falls_short(&port));
 }
 
+static void test_a_busy_heir_that_serves_fewer_flows_than_before_is_not_overloaded(void **state)
+{
+	struct verdict_exam exam = {ARRIVES, .is_busy = true};
+
+	(void)state;
+	begin_shortfall(UDP);
+	port.share.is_inherited = true;
+	port.share.loss_evidence = 0;
+	assert_false(verdict_examine(&port, &exam, now_ms).is_shortfall);
+	port.share.loss_evidence = 2.5f;
+	assert_true(verdict_examine(&port, &exam, now_ms).is_shortfall);
+	exam.queued = 100000;
+	assert_false(verdict_examine(&port, &exam, now_ms).is_shortfall);
+}
+
 static void test_one_waiting_datagram_of_many_is_no_stalled_queue(void **state)
 {
 	struct verdict_exam exam = {ARRIVES, .queued_before = 832, .queued = 832,
@@ -462,6 +477,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(
 			test_a_last_poll_amid_junk_is_not_lost_by_another_applications_errors),
+		cmocka_unit_test(
+			test_a_busy_heir_that_serves_fewer_flows_than_before_is_not_overloaded),
 		cmocka_unit_test(test_a_full_sibling_may_hand_over_only_long_polls),
 		cmocka_unit_test(test_the_first_long_polls_of_a_candidate_are_no_fault),
 		cmocka_unit_test(test_junk_is_compared_with_one_region_only),
