@@ -89,6 +89,11 @@ class Oracle:
     def _is_unexpected(self, problem):
         is_true = problem["id"] == "service_full" and self.has("max-conns=4")
         is_excused = any(b.spec in problem["text"] for b in self.misjudged)
+        # The same misjudgement of the last release can name only the backend's port.
+        is_excused |= problem["id"] == "clients_unserved" and any(
+            f"/{b.port} " in problem["text"] and b.node.name in self.case.mesh.old
+            for b in self.misjudged
+        )
         return self.case.concerns(problem) and not is_true and not is_excused
 
     def _harms_old_worker(self):
