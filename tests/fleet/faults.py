@@ -232,16 +232,14 @@ fault("output-drop", "way_back", nft(APP, "output", f"oif != lo {REPLY} drop"))
 OWN_REPLY = "{nft_ip} saddr != {loopback} " + REPLY
 fault("output-reject", "way_back", nft(APP, "output", f"{OWN_REPLY} reject"))
 fault("postrouting-drop", "way_back", nft(APP, "postrouting", f"{OWN_REPLY} drop"))
-fault(
-    "egress-drop", "way_back", nft(APP, "egress device eth0", f"{REPLY} drop", "netdev")
-)
-fault(
-    "egress-tc",
-    "way_back",
-    tc(APP, "eth0", "egress", "sport {port}"),
-    needs="place=container",
-)
-fault("egress-full-queue", "way_back", full_queue(APP, "eth0"), needs="place=container")
+# Linux ends a connection after 8 s in which its device drops all segments and the peer
+# is silent. Only a distant client pauses so long between its retransmissions.
+for name, damage, needs in [
+    ("drop", nft(APP, "egress device eth0", f"{REPLY} drop", "netdev"), ""),
+    ("tc", tc(APP, "eth0", "egress", "sport {port}"), "place=container"),
+    ("full-queue", full_queue(APP, "eth0"), "place=container"),
+]:
+    fault(f"egress-{name}", "way_back", damage, needs=needs, ends_with="announce=bgp")
 fault(
     "output-changes-port",
     "way_back",
