@@ -23,6 +23,14 @@ static bool searches_for_new_flows(const struct model_service *s)
 	return false;
 }
 
+bool plan_uses_lists(const struct route_view *view)
+{
+	for (size_t i = 0; i < view->service_count; i++)
+		if (searches_for_new_flows(&view->service[i]))
+			return true;
+	return false;
+}
+
 bool plan_is_distant(const struct route_view *view, const struct route_choice *c, uint32_t nodes)
 {
 	struct plan_loser loser = plan_loser_of(view, &view->backend[c->backend_idx]);

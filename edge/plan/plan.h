@@ -158,6 +158,8 @@ struct plan_question plan_distant_ask(struct plan_state *s, const struct route_v
 /* Is this a backend in another region, on one of these nodes? */
 bool plan_is_distant(const struct route_view *view, const struct route_choice *c, uint32_t nodes);
 /* The arrays below are by service index, and hold sets of dp_former_bits(). */
+/* False: the flows of all services are found without lists, as TCP connections are. */
+bool plan_uses_lists(const struct route_view *view);
 /* Sets the nodes whose entries in dp_distant stay, when all but the `unlisted` nodes have sent new lists. */
 void plan_distant_kept(const struct plan_state *s, const uint32_t unlisted[DP_SVC_MAX],
 		       uint32_t ret_kept[DP_SVC_MAX]);

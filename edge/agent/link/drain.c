@@ -48,12 +48,27 @@ static bool has_distant_edge(const struct agent *a)
 	return false;
 }
 
+/* A checksum of everything that decides which regions are deserted. */
+static uint32_t edges_checksum(const struct route_view *v)
+{
+	uint32_t sum = 0;
+
+	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++)
+		if (n->node.is_edge)
+			sum += plan_node_num(&n->id) *
+			       (n->is_edge_drained ? 3 : attracts_clients(n));
+	return sum;
+}
+
 /* An edge that starts during a drain gains the deserted region's clients too. */
 static void expect_clients(struct agent *a, bool is_returning)
 {
 	const struct route_view *v = &a->world->view;
-	uint32_t nodes = 0, deserters = 0;
+	uint32_t nodes = 0, deserters = 0, edges = edges_checksum(v);
 
+	if (!is_returning && edges == a->link->drain.edges)
+		return;
+	a->link->drain.edges = edges;
 	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
 		uint32_t more = n->node.is_edge && n->is_edge_drained
 					? deserted_nodes(v, n->node.region)
@@ -86,7 +101,8 @@ void agent_drain_follow(struct agent *a)
 	if (limit == OFFER_NORMAL)
 		expect_clients(a, is_returning);
 	/* On an Ethernet segment, an election moves the VIPs. */
-	if ((is_leaving || is_returning) && !a->cfg.segment.name[0] && has_distant_edge(a)) {
+	if ((is_leaving || is_returning) && !a->cfg.segment.name[0] && has_distant_edge(a) &&
+	    plan_uses_lists(&a->world->view)) {
 		d->delayed_limit = is_leaving ? OFFER_NORMAL : OFFER_LAST_RESORT;
 		d->delayed_until_ms = agent_now_ms(a) + SHIFT_DELAY_MS;
 	}

@@ -61,6 +61,7 @@ struct agent_edge_drain {
 	enum route_offer limit;		/* agent_drain_limit() at the last computation */
 	enum route_offer delayed_limit; /* applies instead, until delayed_until_ms */
 	uint64_t delayed_until_ms;
+	uint32_t edges;	    /* a checksum of all edges, when `deserters` was computed */
 	uint32_t deserters; /* a checksum of the drained edges of all deserted regions */
 	bool is_deserted;   /* this node's region is */
 };
