@@ -13,22 +13,13 @@
 
 #include "bpf/abi/dp_abi.h"
 #include "bpf/abi/front_abi.h"
+#include "bpf/lib/dp_map_types.h"
 
 /* The forwarder's own: edgefwd puts it here. */
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(max_entries, 1);
-	__type(key, struct dp_addr_key);
-	__type(value, __u32);
-} dp_vipmap SEC(".maps");
+DP_HASH_MAP(dp_vipmap, struct dp_addr_key, __u32, 1);
 
 /* enum dp_front_what -> packets. Reader edgefwd. */
-struct {
-	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
-	__uint(max_entries, DP_FRONT_WHATS);
-	__type(key, __u32);
-	__type(value, __u64);
-} dp_front_seen SEC(".maps");
+DP_PERCPU_ARRAY(dp_front_seen, __u64, DP_FRONT_WHATS);
 
 static __always_inline void count(__u32 what)
 {

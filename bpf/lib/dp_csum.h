@@ -149,6 +149,13 @@ __noinline int dp_csum_finish(struct __sk_buff *skb, struct dp_work *w, __u32 l2
 	return dp_csum_is_pending(skb, off) ? -1 : 0;
 }
 
+/* Was the packet made here, or has the card or GRO verified its checksum? */
+static __always_inline int dp_csum_is_verified(struct __sk_buff *skb)
+{
+	return !skb->ingress_ifindex || skb->gso_size ||
+	       bpf_csum_level(skb, BPF_CSUM_LEVEL_QUERY) >= 0;
+}
+
 /* Is *p an unfragmented TCP or UDP packet with a wrong checksum? The packet must not be merged. */
 static __always_inline int dp_csum_is_wrong(struct __sk_buff *skb, struct dp_pkt *p)
 {

@@ -27,6 +27,12 @@
 #define DP_SPARSE_MAP(...) DP_MAP(BPF_MAP_TYPE_HASH, BPF_F_NO_PREALLOC, __VA_ARGS__)
 #define DP_LRU_MAP(...) DP_MAP(BPF_MAP_TYPE_LRU_HASH, 0, __VA_ARGS__)
 
+#define DP_RING(name, bytes)                                                                       \
+	struct {                                                                                   \
+		__uint(type, BPF_MAP_TYPE_RINGBUF);                                                \
+		__uint(max_entries, bytes);                                                        \
+	} name SEC(".maps")
+
 static __always_inline void *dp_array_at(void *map, __u32 idx)
 {
 	return bpf_map_lookup_elem(map, &idx);

@@ -15,10 +15,7 @@
 
 /* packets with their verdicts, struct dp_captured. Writers all programs, while dp_ctl.capture_every is set; reader edged.
  * Full: the packet is not written, DP_HIST_LOST counts. */
-struct {
-	__uint(type, BPF_MAP_TYPE_RINGBUF);
-	__uint(max_entries, DP_CAPTURE_RING);
-} dp_capture SEC(".maps");
+DP_RING(dp_capture, DP_CAPTURE_RING);
 
 /* Packets of this CPU until one is looked at. Writers all programs. */
 struct dp_see_left {

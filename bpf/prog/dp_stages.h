@@ -16,7 +16,7 @@
 
 /* Sends the packet to the backend in dp_work.hop. Like a router, it fragments or refuses a packet above a guest's MTU. */
 static __always_inline enum dp_end dp_request_deliver(struct __sk_buff *skb, struct dp_work *w,
-						      __u32 is_caller)
+						      __u32 is_egress)
 {
 	__u32 bytes = w->pkt.l3_bytes;
 	__u32 mtu = bytes > DP_GUEST_MTU_MIN ? dp_guest_exceeded_mtu(skb, w->hop.slot, bytes) : 0;
@@ -27,10 +27,12 @@ static __always_inline enum dp_end dp_request_deliver(struct __sk_buff *skb, str
 	if (w->path.is_mesh && dp_tunnel_strip(skb, w))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	/* A caller's packet can also come back from a search. */
-	if (is_caller || (dp_second_marks(w) && dp_caller_find(w->pkt.src)))
+	if (dp_second_marks(w) ? !!dp_caller_find(w->pkt.src) : is_egress)
 		out = dp_own_deliver(skb, w);
 	else
 		out = dp_deliver(skb, w);
+	if (DP_RARE(is_egress))
+		out = dp_own_turn(skb, w, out);
 	if (mtu && DP_OUT_ACTION(out) == TC_ACT_REDIRECT &&
 	    DP_OUT_ACTION(dp_split(skb, w, w->route.ifindex, mtu)) == TC_ACT_SHOT)
 		return DP_OUT(DP_R_TOO_BIG, TC_ACT_SHOT);
@@ -40,19 +42,19 @@ static __always_inline enum dp_end dp_request_deliver(struct __sk_buff *skb, str
 /* dp_work.tunnel and dp_work.path say where the packet came from. */
 static __always_inline enum dp_end dp_request_stage(struct __sk_buff *skb, struct dp_work *w)
 {
-	__u32 is_caller = w->visit.hook == DP_HOOK_UP_OUT || w->visit.hook == DP_HOOK_MESH_OUT;
+	__u32 is_egress = w->visit.hook == DP_HOOK_UP_OUT || w->visit.hook == DP_HOOK_MESH_OUT;
 	enum dp_step found;
 
 	w->path.packets = dp_packets(skb);
 	found = dp_deliver_where(skb, w);
-	if (w->hop.node_idx && !is_caller)
+	if (w->hop.node_idx && !is_egress)
 		dp_mark_stray(w);
 	if (found == DP_IS_FULL)
 		return dp_refuse(skb, 0);
 	if (found == DP_IS_ORPHAN)
-		return is_caller ? DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT)
+		return is_egress ? DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT)
 				 : dp_edge_orphan_end(skb, w);
-	return found == DP_GO ? dp_request_deliver(skb, w, is_caller) : dp_end_of(found);
+	return found == DP_GO ? dp_request_deliver(skb, w, is_egress) : dp_end_of(found);
 }
 
 /* A guest on the uplink's bridge reaches the public interface, like any neighbour. */

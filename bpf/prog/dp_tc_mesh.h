@@ -212,8 +212,7 @@ __noinline enum dp_end dp_tunnel_out(struct __sk_buff *skb, struct dp_work *w)
 {
 	const enum dp_end sent = DP_OUT(DP_R_MESH_OUT_MARKED, TC_ACT_UNSPEC);
 	__u32 is_big = DP_NOTE_OF(skb) >= DP_NOTE_OVERSIZED && DP_NOTE_OF(skb) <= DP_NOTE_DATAGRAM;
-	__u32 is_verified = !skb->ingress_ifindex || skb->gso_size ||
-			    bpf_csum_level(skb, BPF_CSUM_LEVEL_QUERY) >= 0;
+	__u32 is_verified = dp_csum_is_verified(skb);
 	struct dp_host *host;
 	struct dp_node *node;
 	int token;

@@ -12,6 +12,7 @@
 #include "bpf/worker/dp_alias.h"
 #include "bpf/worker/dp_conntrack_create.h"
 #include "bpf/worker/dp_conntrack_in.h"
+#include "bpf/worker/dp_copy.h"
 #include "bpf/worker/dp_frag_worker.h"
 #include "bpf/worker/dp_icmp_worker.h"
 #include "bpf/worker/dp_outbound_flow.h"
@@ -196,6 +197,8 @@ static __always_inline enum dp_step dp_deliver_where(struct __sk_buff *skb, stru
 		out = w->pkt.frag ? DP_STOP(DP_R_FRAGMENT, TC_ACT_SHOT) : dp_icmp_worker_in(skb);
 	} else {
 		out = dp_flow_in(skb);
+		if (DP_RARE(w->tunnel.seq || dp_second_marks(w)))
+			(void)dp_copy_datagram(skb, out);
 		if ((out == DP_GO || out == DP_IS_HOP) && w->pkt.frag) {
 			enum dp_step noted = dp_frag_worker_in();
 

@@ -50,6 +50,17 @@ static __always_inline enum dp_end dp_own_enter(struct __sk_buff *skb, const str
 	return DP_OUT(reason, bpf_redirect(ifindex, BPF_F_INGRESS));
 }
 
+/* Completes a delivery that began at an egress hook, where TC_ACT_OK would let the packet leave. */
+static __always_inline enum dp_end dp_own_turn(struct __sk_buff *skb, const struct dp_work *w,
+					       enum dp_end out)
+{
+	struct dp_host *host = dp_host_get();
+
+	if (!host || DP_OUT_ACTION(out) != TC_ACT_OK)
+		return out;
+	return dp_own_enter(skb, w, host, host->mesh_ifindex, host->uplink_mac, DP_OUT_REASON(out));
+}
+
 /* 1: the node shares an address. Set before loading; otherwise the verifier removes this code. */
 const volatile __u32 dp_has_share = 1;
 
@@ -89,12 +100,10 @@ __noinline enum dp_end dp_own_in(struct __sk_buff *skb, __u32 reason)
 /* Work: reads tunnel; changes alias, embed, hop, nat, path, pkt, route. */
 __noinline enum dp_end dp_own_deliver(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_host *host = dp_host_get();
 	struct dp_local *l = w ? dp_local_get(w->hop.slot) : 0;
 	enum dp_reason reason;
-	enum dp_end out;
 
-	if (!l || !host)
+	if (!l)
 		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
 	reason = l->ifindex ? 0 : dp_alias_put(skb, w, 0);
 	if (reason)
@@ -103,10 +112,7 @@ __noinline enum dp_end dp_own_deliver(struct __sk_buff *skb, struct dp_work *w)
 	w->path.mss_overhead = 0;
 	if (!w->pkt.frag && !w->hop.reason)
 		w->hop.reason = DP_R_LOCAL_DELIVERED;
-	out = dp_deliver(skb, w);
-	if (DP_OUT_ACTION(out) != TC_ACT_OK)
-		return out;
-	return dp_own_enter(skb, w, host, host->mesh_ifindex, host->uplink_mac, DP_OUT_REASON(out));
+	return dp_own_turn(skb, w, dp_deliver(skb, w));
 }
 
 #endif

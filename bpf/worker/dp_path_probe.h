@@ -3,6 +3,8 @@
  *
  * In        edged has no raw socket. It sends the finished packet inside a datagram to a VIP. The
  *           egress hook knows edged's socket by its cookie, unwraps the packet and delivers it
+ * Prefix    a probe follows its backend's token. A resent datagram (dp_copy.h) follows the GRE key
+ *           and sequence word of a packet that comes back from a search, and continues as one
  * Back      an answer is counted in dp_pulse and dropped. It never leaves this machine, because the
  *           probe may bear a real client's address
  * Flows     a probe has no flow entry, and gives way to a flow with the same addresses and ports
@@ -53,7 +55,7 @@ static __always_inline int dp_path_probe_is_wrapped(struct __sk_buff *skb, const
 }
 
 /* Unwraps dp_work.pkt, which begins behind l2 bytes, and delivers it. How the program ends. */
-/* Work: changes hop, path, pkt, rev_key, route, tunnel. */
+/* Work: reads tunnel; changes hop, path, pkt, rev_key, route. */
 __noinline enum dp_end dp_path_probe_in(struct __sk_buff *skb, __u32 l2)
 {
 	const enum dp_end bad = DP_OUT(DP_R_BAD_PACKET, TC_ACT_SHOT);
@@ -62,19 +64,26 @@ __noinline enum dp_end dp_path_probe_in(struct __sk_buff *skb, __u32 l2)
 	struct dp_self *self = dp_self_get();
 	struct dp_work *w = dp_work_get();
 	struct dp_local *l;
-	__u32 at, token;
+	__u32 at, word[2];
 	enum dp_end out;
 
 	if (!w || !host || !self)
 		return bad;
 	at = w->pkt.l4_off + sizeof(struct udphdr);
-	if (bpf_skb_load_bytes(skb, at, &token, sizeof(token)) ||
-	    dp_decap(skb, at + sizeof(token) - l2, w->pkt.family, w->pkt.family) ||
+	if (bpf_skb_load_bytes(skb, at, word, sizeof(word)))
+		return bad;
+	w->tunnel =
+		(struct dp_tunnel){self->node_idx, self->node_idx, .key = word[0], .seq = word[1]};
+	w->path = (struct dp_path){.l2 = l2, .is_mesh = 1};
+	at += dp_second_marks(w) ? sizeof(word) : sizeof(word[0]);
+	if (dp_decap(skb, at - l2, w->pkt.family, w->pkt.family) ||
 	    dp_parse_skb(skb, w, l2, skb->protocol))
 		return bad;
-	note.slot = DP_TOKEN_SLOT(token);
+	if (dp_second_marks(w))
+		return DP_NEXT(DP_STAGE_REQUEST);
+	note.slot = DP_TOKEN_SLOT(word[0]);
 	l = dp_local_get(note.slot);
-	if (!l || !l->live || l->use_count != DP_TOKEN_USE(token))
+	if (!l || !l->live || l->use_count != DP_TOKEN_USE(word[0]))
 		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
 	if (!dp_is_tcp_udp(&w->pkt) || w->pkt.frag || !dp_addr_same(w->pkt.dst, l->addr) ||
 	    !DP_IS_PATH_PROBE_PORT(bpf_ntohs(w->pkt.sport_be)))
@@ -84,17 +93,12 @@ __noinline enum dp_end dp_path_probe_in(struct __sk_buff *skb, __u32 l2)
 	    bpf_map_update_elem(&dp_path_probe, &w->rev_key, &note, BPF_ANY))
 		return DP_OUT(DP_R_FLOW_PORT_CLASH, TC_ACT_SHOT);
 	dp_outcome_sign(note.slot, w->pkt.l4_proto, w->pkt.dport_be, DP_SIGN_PROBE_SENT);
-	w->path.l2 = l2;
-	w->path.is_mesh = 1;
-	w->tunnel.edge_idx = self->node_idx;
 	w->hop.reason = DP_R_PROBE_SENT;
 	dp_tag_for(skb, l);
 	dp_arrival_mark(skb, &w->pkt);
 	out = l->ifindex ? dp_deliver_bridge(skb, w, note.slot, l->ifindex)
 			 : dp_deliver_host(skb, w, host);
-	if (DP_OUT_ACTION(out) != TC_ACT_OK)
-		return out;
-	return dp_own_enter(skb, w, host, host->mesh_ifindex, host->uplink_mac, DP_R_PROBE_SENT);
+	return dp_own_turn(skb, w, out);
 }
 
 /* Does this packet refuse a probe? A reset without ACK answers a stray ACK, and "time exceeded" shows that the probe was forwarded. */

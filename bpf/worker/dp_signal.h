@@ -14,10 +14,7 @@
 #include "bpf/worker/dp_outcome.h"
 
 /* refusals, struct dp_signal. Writers TC; reader edged. Full: the signal is not written, dp_pulse.lost counts. */
-struct {
-	__uint(type, BPF_MAP_TYPE_RINGBUF);
-	__uint(max_entries, DP_SIGNAL_RING);
-} dp_signal SEC(".maps");
+DP_RING(dp_signal, DP_SIGNAL_RING);
 
 /* Counts a refusal of the flow in dp_work.back, and puts it into the ring unless the backend's last one is too recent. */
 static __always_inline void dp_signal_send(const struct __sk_buff *skb, const struct dp_work *w,

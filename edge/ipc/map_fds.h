@@ -55,7 +55,8 @@
 	X(sender, "dp_sender") \
 	X(cgroup, "dp_cgroup") \
 	X(multihomed, "dp_multihomed") \
-	X(distant, "dp_distant")
+	X(distant, "dp_distant") \
+	X(copies, "dp_copies")
 
 struct dp_fds {
 #define DP_MAP_FIELD(field, name) int field;

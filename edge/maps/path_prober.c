@@ -10,12 +10,16 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#define PREFIX_BYTES_MAX 8
+
 /* One socket serves both families, so that the programs know one cookie.
  * No checksum: one that is left to the device would be applied to the unwrapped packet.
+ * No fragments: the hook would not recognize them.
  * One hop: a datagram that meets no hook goes no further than the gateway. */
 static int path_prober_open(struct path_prober *p)
 {
 	const int type = SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, off = 0, one = 1;
+	const int whole = IP_PMTUDISC_PROBE;
 	socklen_t len = sizeof(p->cookie);
 	int err;
 
@@ -30,9 +34,11 @@ static int path_prober_open(struct path_prober *p)
 	if (getsockopt(p->fd, SOL_SOCKET, SO_COOKIE, &p->cookie, &len) ||
 	    setsockopt(p->fd, SOL_SOCKET, SO_NO_CHECK, &one, sizeof(one)) ||
 	    setsockopt(p->fd, IPPROTO_IP, IP_TTL, &one, sizeof(one)) ||
+	    setsockopt(p->fd, IPPROTO_IP, IP_MTU_DISCOVER, &whole, sizeof(whole)) ||
 	    (p->family == AF_INET6 &&
 	     (setsockopt(p->fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off)) ||
 	      setsockopt(p->fd, IPPROTO_UDP, UDP_NO_CHECK6_TX, &one, sizeof(one)) ||
+	      setsockopt(p->fd, IPPROTO_IPV6, IPV6_DONTFRAG, &one, sizeof(one)) ||
 	      setsockopt(p->fd, IPPROTO_IPV6, IPV6_UNICAST_HOPS, &one, sizeof(one))))) {
 		err = -errno;
 		close(p->fd);
@@ -43,20 +49,20 @@ static int path_prober_open(struct path_prober *p)
 }
 
 static int send_wrapped(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
-			uint32_t token, const struct trace_flow *packet)
+			const void *prefix, size_t prefix_bytes, const struct trace_flow *packet)
 {
 	struct sockaddr_storage to; /* Linux accepts AF_INET on a socket for both families */
 	socklen_t len = ip_to_sockaddr(via, DP_PING_PORT, &to);
-	uint8_t buf[sizeof(token) + TRACE_PACKET_MAX];
+	uint8_t buf[PREFIX_BYTES_MAX + TRACE_PACKET_MAX];
 	size_t bytes = 0;
 	int err = p->is_open ? 0 : path_prober_open(p);
 
 	if (!err)
-		err = trace_build_ip(packet, buf + sizeof(token), &bytes);
+		err = trace_build_ip(packet, buf + prefix_bytes, &bytes);
 	if (err)
 		return err;
-	memcpy(buf, &token, sizeof(token));
-	bytes += sizeof(token);
+	memcpy(buf, prefix, prefix_bytes);
+	bytes += prefix_bytes;
 	mapw_set_probe_cookie(m, p->cookie);
 	return sendto(p->fd, buf, bytes, 0, (struct sockaddr *)&to, len) < 0 ? -errno : 0;
 }
@@ -68,7 +74,16 @@ int path_prober_send(struct path_prober *p, struct mapw *m, const struct ip_addr
 
 	if (probe.l4_proto == IPPROTO_UDP && probe.sport == DP_ARRIVAL_PORT)
 		probe.sport--;
-	return send_wrapped(p, m, via, token, &probe);
+	return send_wrapped(p, m, via, &token, sizeof(token), &probe);
+}
+
+int path_prober_resend(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
+		       const struct dp_copy *copy, const struct trace_flow *packet)
+{
+	const uint32_t prefix[] = {DP_GRE_KEY(DP_GRE_F_SECOND | DP_GRE_F_FINAL, copy->token),
+				   copy->edge_num};
+
+	return send_wrapped(p, m, via, prefix, sizeof(prefix), packet);
 }
 
 /* The socket is connected to the probes' source port, because netfilter's NAT hook cancels the assignment of a packet to a socket
@@ -133,7 +148,7 @@ int path_prober_send_arrival(struct path_prober *p, struct mapw *m, const struct
 	probe.data_bytes = sizeof(p->arrival);
 	probe.is_undeliverable = true;
 	before = arrived_bytes(p);
-	err = send_wrapped(p, m, via, token, &probe);
+	err = send_wrapped(p, m, via, &token, sizeof(token), &probe);
 	if (err || !packet->sport || arrived_bytes(p) > before)
 		return err;
 	/* The kernel silently drops an assigned packet that it should forward. An unassigned one causes the ICMP error. */

@@ -8,6 +8,7 @@
 #define EDGE_MAPS_PATH_PROBER_H
 
 #include "bpf/abi/dp_arrival_abi.h"
+#include "bpf/abi/dp_copy_abi.h"
 #include "edge/maps/trace_packet.h"
 #include "edge/maps/writer.h"
 
@@ -29,6 +30,9 @@ int path_prober_send(struct path_prober *p, struct mapw *m, const struct ip_addr
  * Limit: a TPROXY rule, or source NAT in the input chain, takes an IPv4 probe away from edged's socket. */
 int path_prober_send_arrival(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
 			     uint32_t token, const struct trace_flow *packet);
+/* Lets a client's datagram continue as if it had come back from its search. -EMSGSIZE: it does not fit the route to `via`. */
+int path_prober_resend(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
+		       const struct dp_copy *copy, const struct trace_flow *packet);
 /* The backend and port of the next probe that has passed the firewall. False: there is none. */
 bool path_prober_next_arrival(struct path_prober *p, uint32_t *ret_token, uint16_t *ret_port);
 void path_prober_close(struct path_prober *p);

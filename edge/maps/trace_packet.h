@@ -14,7 +14,7 @@
 
 #define TRACE_CID_MAX 20 /* RFC 9000 */
 #define TRACE_FRAME_MAX 128
-#define TRACE_DATA_MAX 256
+#define TRACE_DATA_MAX 1472 /* fills an Ethernet frame */
 #define TRACE_PACKET_MAX (40 + 8 + TRACE_DATA_MAX + 1)
 
 struct trace_flow {
@@ -23,7 +23,7 @@ struct trace_flow {
 	uint16_t sport, dport;
 	uint8_t cid[TRACE_CID_MAX]; /* UDP */
 	uint8_t cid_bytes;	    /* 0 = none */
-	/* For path probes; zero in a trace. */
+	/* For path probes and resent datagrams; zero in a trace. */
 	const uint8_t *data; /* UDP: the payload, in the place of a QUIC packet */
 	size_t data_bytes;
 	uint8_t tcp_flags; /* 0 = SYN */

@@ -270,6 +270,11 @@ struct mapw_traffic mapw_take_traffic(struct mapw *m, uint32_t node_idx)
 				     .has_heard = take_mark(&m->node[node_idx].has_heard)};
 }
 
+const struct dp_node *mapw_node(const struct mapw *m, uint32_t node_idx)
+{
+	return node_idx && node_idx < m->sizes.nodes ? &m->node[node_idx] : NULL;
+}
+
 struct dp_transit *mapw_transit(const struct mapw *m)
 {
 	return m->area[AREA_TRANSIT].p;

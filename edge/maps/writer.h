@@ -63,7 +63,8 @@ struct mapw_traffic {
 	bool has_sent, has_heard;
 };
 struct mapw_traffic mapw_take_traffic(struct mapw *m, uint32_t node_idx);
-struct dp_transit *mapw_transit(const struct mapw *m); /* the map itself */
+const struct dp_node *mapw_node(const struct mapw *m, uint32_t node_idx); /* NULL: no such index */
+struct dp_transit *mapw_transit(const struct mapw *m);			  /* the map itself */
 /* 0 ends the use of the site path. The lease lasts until it is changed or the node leaves the maps. */
 void mapw_set_site_lease(struct mapw *m, uint32_t node_idx, uint16_t lease_s);
 void mapw_set_path_mtu(struct mapw *m, uint32_t node_idx, uint16_t mtu);

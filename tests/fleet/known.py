@@ -4,8 +4,6 @@
 import collections
 import re
 
-import paths
-
 # A case for which `applies` is true may have errors that begin with the `pattern`.
 Known = collections.namedtuple("Known", "text pattern applies")
 
@@ -15,11 +13,6 @@ def has_old_worker(case):
 
 
 KNOWN = [
-    Known(
-        "a cut loses new UDP flows for up to 1.5 s while a distant owner is unlisted",
-        r"promise 8: ask without a cause: \d+ no reply, at .*\(udp from",
-        paths.has_lost_only_to_unlisted_owner,
-    ),
     Known(
         "with local=prefer and dial 0, a worker of the last release hands nothing over",
         "step: the service does not work before the fault",

@@ -6,16 +6,14 @@ import threading
 import time
 
 from mesh import EDGE, HOME
-from oracle import BYPASS_S, UNDER_WAY_S, lost
+from oracle import BYPASS_S
 from steps import step
 
 DRAINED_S = 5
-UNLISTED_LOSS_S = 1.5  # With the lab's long timers, a bypass begins within this time.
 
 
 @step
 def cut(backend, command):
-    backend.mesh.cut_began = time.monotonic()
     backend.mesh.lab(command)
     yield
     backend.mesh.lab("lab_reconnect")
@@ -53,14 +51,6 @@ def recently_undrained(backend, pause_s):
         time.sleep(DRAINED_S)
     time.sleep(pause_s)
     yield
-
-
-def has_lost_only_to_unlisted_owner(case):
-    """See docs/adr/0036-distant-flows.md."""
-    return case.has("variant=regions-cut-at-undrain") and all(
-        case.mesh.cut_began - UNDER_WAY_S < result.sent < case.began + UNLISTED_LOSS_S
-        for result in lost(case.results(case.calm_until))
-    )
 
 
 @step

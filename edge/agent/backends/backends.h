@@ -277,4 +277,8 @@ void agent_recall_tick(struct agent *a);
 /* ---- slow_start.c: of its weight, in percent, 0 = all of it; `is_other`: its state has just changed. */
 uint8_t agent_slow_share(struct own_backend *o, bool is_other);
 
+/* ---- examine.c */
+/* An address whose route leads through an egress hook: the VIP, or a gateway if the VIP is on an interface of this machine. */
+const struct ip_addr *agent_path_carrier(const struct agent *a, const struct ip_addr *vip);
+
 #endif

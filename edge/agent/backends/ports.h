@@ -54,8 +54,6 @@ enum dp_sample_kind agent_port_sample_kind(const struct own_port *p);
 /* ---- examine.c */
 /* The service's VIP of the backend's family, or NULL. */
 const struct ip_addr *agent_path_vip(const struct own_backend *o);
-/* An address whose route leads through an egress hook: the VIP, or a gateway if the VIP is on an interface of this machine. */
-const struct ip_addr *agent_path_carrier(const struct agent *a, const struct ip_addr *vip);
 /* The length of the datagram that the port must answer, which is that of the check. -1: the operator has configured none. */
 int agent_path_udp_request(const struct own_backend *o, const struct own_port *p,
 			   uint8_t ret_data[CHECK_DATAGRAM_MAX]);

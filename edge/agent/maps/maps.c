@@ -18,6 +18,7 @@ void agent_maps_drop(struct agent *a)
 	plan_state_free(a->maps->found);
 	a->maps->plan = a->maps->found = NULL;
 	if (a->maps->mapw) {
+		agent_resending_close(a);
 		mapw_close(a->maps->mapw);
 		dp_fds_close(&a->maps->fds);
 	}
@@ -309,6 +310,7 @@ void agent_maps_take(struct agent *a, struct mapw *mapw, const struct dp_fds *fd
 	poison_all_new(a->poison);
 	a->maps->mapw = mapw;
 	a->maps->fds = *fds;
+	agent_resending_open(a);
 	agent_health_maps(a, mapw, &a->maps->fds);
 }
 

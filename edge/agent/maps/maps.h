@@ -45,6 +45,15 @@ struct agent_probing {
 	bool has_told_core; /* since the tick began, so gossip may have something to send */
 };
 
+struct agent_resending {
+	struct ring_buffer *ring; /* dp_copies; NULL = no maps */
+	struct resender resender;
+	uint8_t hash_key[16];
+	uint64_t read_ms, log_due_ms;
+	uint32_t taken;	       /* datagrams in this tick */
+	uint32_t sent, failed; /* since the last log line */
+};
+
 struct agent_transit {
 	struct transit uplink[DP_MASKS], program[DP_MASKS], handshake[DP_MASKS];
 	struct transit_facts handshake_facts[DP_MASKS]; /* what the peers add during a tick */
@@ -85,6 +94,7 @@ struct maps_state {
 	bool has_no_senders; /* dp_sender is known to have no backend */
 	int senders_err, units_err;
 	struct agent_probing probing;
+	struct agent_resending resending;
 	struct agent_transit transit;
 	struct agent_key_sets key_sets;
 	struct agent_flow_dir flow_dir;
@@ -172,6 +182,13 @@ size_t agent_bypass_candidates(const struct agent *a, const struct probed *to,
 			       uint32_t ret_node_idx[AGENT_RELAYS_MAX]);
 void agent_bypass_adopt(const struct agent *a, struct probed *p); /* from an earlier edged */
 void agent_bypass_write(struct agent *a, struct probed *p);
+
+/* ---- resending.c. It is open while there are maps. */
+void agent_resending_open(struct agent *a);
+void agent_resending_read(struct agent *a); /* before the prober's steps */
+void agent_resending_step(struct agent *a,
+			  struct probed *p); /* when the maps have the step's results */
+void agent_resending_close(struct agent *a);
 
 /* ---- transit.c */
 /* Each tick of the prober judges the marks of each peer that is in the maps, and those of this node. */

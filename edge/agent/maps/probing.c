@@ -225,6 +225,7 @@ static void forget_unlisted(struct agent *a)
 			continue;
 		if (p->record.is_cut)
 			agent_invalidate(a, AGENT_MEMBERS, AGENT_SOON);
+		resend_clear(&a->maps->resending.resender, &p->sought);
 		/* NOLINTNEXTLINE(clang-analyzer-*): the table goes with its last entry */
 		HASH_DEL(a->view->probed, p);
 		free(p);
@@ -408,6 +409,7 @@ void agent_probing_tick(struct agent *a, bool is_fwd_up)
 	}
 	mesh.is_gossip_answered =
 		gossip_core_unanswered_ms(a->core, agent_now_ms(a)) < UNANSWERED_MS;
+	agent_resending_read(a);
 	prober_begin(&s->prober, &mesh);
 	s->has_told_core = false;
 	for (struct probed *p = a->view->probed; p; p = p->hh.next) {
@@ -418,6 +420,8 @@ void agent_probing_tick(struct agent *a, bool is_fwd_up)
 	if (a->maps->plan) {
 		agent_transit_self(a);
 		mapw_set_flag(a->maps->mapw, DP_CTL_BYPASS, has_bypass);
+		for (struct probed *p = a->view->probed; p; p = p->hh.next)
+			agent_resending_step(a, p);
 	}
 	if (s->has_told_core)
 		agent_pump(a);

@@ -12,6 +12,7 @@
 #include "edge/os/resolve.h"
 #include "gossip/base/rblob.h"
 #include "gossip/base/sweep.h"
+#include "edge/prober/resend.h"
 
 #define OWN_ENDPOINT MODEL_SHARE_ADDRS_MAX /* its index, after the shared addresses */
 struct own_addresses {
@@ -99,6 +100,7 @@ struct probed {
 	bool is_prefix_due;	   /* link/wg_peers.c is to restore the peer's allowed IPs */
 	struct prober_facts facts;
 	struct transit tunnel;
+	struct resend_queue sought; /* the datagrams that searches have sent to it */
 	struct ip_addr addr;
 	struct node_id id;
 	uint32_t node_idx; /* in the maps, 0 = none */

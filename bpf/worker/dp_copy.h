@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/worker/dp_copy.h - gives edged a copy of each datagram that a search sends to another region or gets back from there.
+ * If that path fails, edged resends the missing datagrams (edge/prober/resend.h) through dp_path_probe_in(). */
+#ifndef DP_COPY_H
+#define DP_COPY_H
+
+#include "bpf/abi/dp_copy_abi.h"
+#include "bpf/worker/dp_relay.h"
+
+/* Writers TC; reader edged, in each tick. Full: the datagram continues without a copy. */
+DP_RING(dp_copies, 512 << 10);
+
+/* Does dp_work.wrap ask a distant node that has not listed this flow? udp_suspect=stay would repeat a question to a suspect node. */
+static __always_inline int dp_copy_is_asking(const struct dp_work *w)
+{
+	struct dp_node *node = dp_node_get(w->wrap.node_idx);
+	struct dp_svc *svc = dp_svc_get(w->choice.svc_idx);
+	struct dp_self *self = dp_self_get();
+
+	return node && svc && self && (node->flags & DP_NODE_ABROAD) &&
+	       !(DP_GRE_KEY_FLAGS(w->wrap.key) & (DP_GRE_F_FINAL | DP_GRE_F_TELL)) &&
+	       (node->state == DP_NODE_UP || !dp_flow_stays(w)) &&
+	       !dp_distant_owners(svc, w->choice.svc_idx, dp_packet_hash(&w->pkt, svc, self));
+}
+
+/* `step` is the result of dp_flow_in(). */
+/* Work: reads choice, part, tunnel, wrap; changes pkt. */
+__noinline int dp_copy_datagram(struct __sk_buff *skb, enum dp_step step)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_node *from = w ? dp_node_get(w->tunnel.from_idx) : 0;
+
+	if (!from || w->pkt.l4_proto != IPPROTO_UDP || w->pkt.frag)
+		return 0;
+	struct dp_copy *c = (void *)w->part.data;
+	const __u32 room = sizeof(w->part.data) - sizeof(*c);
+	__u32 at = w->pkt.l4_off + sizeof(struct udphdr);
+	__u32 bytes = w->pkt.l3_off + w->pkt.l3_bytes - at;
+	int is_back = (from->flags & DP_NODE_ABROAD) && (dp_second_marks(w) & DP_GRE_F_FINAL);
+
+	*c = (struct dp_copy){.from_idx = is_back ? w->tunnel.from_idx : 0,
+			      .token = DP_GRE_KEY_TOKEN(w->wrap.key),
+			      .edge_num = w->wrap.seq,
+			      .segment_bytes = skb->gso_size};
+	dp_fwd_key(&w->pkt, &c->flow);
+	if (step == DP_IS_HOP && dp_copy_is_asking(w))
+		c->to_idx = w->wrap.node_idx;
+	if (!(c->from_idx | c->to_idx) || bytes > room ||
+	    (!dp_csum_is_verified(skb) && dp_csum_is_wrong(skb, &w->pkt)) ||
+	    (bytes && bpf_skb_load_bytes(skb, at, c + 1, dp_within(bytes, room))))
+		return 0;
+	return (int)bpf_ringbuf_output(&dp_copies, c, dp_within(sizeof(*c) + bytes, DP_PARTS_BYTES),
+				       BPF_RB_NO_WAKEUP);
+}
+
+#endif

@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "edge/prober/resend.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <uthash.h>
+
+#define PINGS_KNOWN 64 /* by struct path */
+
+struct resend_entry {
+	struct resend_datagram datagram;
+	uint64_t kept_ms;
+	uint32_t count;	    /* of identical datagrams that have not returned */
+	uint32_t relay_idx; /* that carried it; 0 = the tunnel did */
+	uint16_t ping_seq;  /* of the last ping before it */
+	bool is_lost;
+	UT_hash_handle hh;
+	uint8_t payload[];
+};
+
+static uint32_t relay_in_use(const struct prober_peer *peer)
+{
+	return peer->bypass.is_used ? peer->bypass.relay_idx : 0;
+}
+
+static const struct path *path_in_use(const struct prober_peer *peer)
+{
+	return peer->bypass.is_used ? &peer->bypass.path : &peer->tunnel;
+}
+
+static struct resend_entry *find(const struct resend_queue *q, uint64_t id)
+{
+	struct resend_entry *e;
+
+	HASH_FIND(hh, q->entry, &id, sizeof(id), e);
+	return e;
+}
+
+static void forget(struct resender *r, struct resend_queue *q, struct resend_entry *e)
+{
+	/* NOLINTNEXTLINE(clang-analyzer-*): the table goes with its last entry */
+	HASH_DEL(q->entry, e);
+	r->free_bytes += sizeof(*e) + e->datagram.bytes;
+	free(e);
+}
+
+bool resend_keep(struct resender *r, struct resend_queue *q, const struct prober_peer *peer,
+		 const struct resend_datagram *d, uint64_t now_ms)
+{
+	struct resend_entry *e = find(q, d->id);
+	size_t bytes = sizeof(*e) + d->bytes;
+
+	if (e) {
+		e->count++;
+		return true;
+	}
+	e = bytes <= r->free_bytes ? malloc(bytes) : NULL;
+	if (!e)
+		return false;
+	r->free_bytes -= bytes;
+	*e = (struct resend_entry){.datagram = *d,
+				   .kept_ms = now_ms,
+				   .count = 1,
+				   .relay_idx = relay_in_use(peer),
+				   .ping_seq = path_in_use(peer)->seq};
+	e->datagram.payload = memcpy(e->payload, d->payload, d->bytes);
+	HASH_ADD(hh, q->entry, datagram.id, sizeof(d->id), e);
+	return true;
+}
+
+void resend_returned(struct resender *r, struct resend_queue *q, uint64_t id)
+{
+	struct resend_entry *e = find(q, id);
+
+	if (e && !--e->count)
+		forget(r, q, e);
+}
+
+/* Sets is_lost, and returns true if the entry is no longer needed. */
+static bool judge(struct resend_entry *e, const struct prober_peer *peer, bool is_reached,
+		  uint64_t now_ms)
+{
+	const struct path *path = path_in_use(peer);
+	int later_pings = (int16_t)(path->answered_seq - e->ping_seq);
+
+	if (now_ms >= e->kept_ms + RESEND_AGE_MS)
+		return true;
+	if (is_reached && e->relay_idx && !peer->bypass.is_used && !e->is_lost)
+		return true; /* the tunnel works again, and so did the relay */
+	if (!is_reached || e->relay_idx != relay_in_use(peer))
+		e->is_lost = true;
+	else if (later_pings > 0)
+		e->is_lost |= path_has_lost(path, (unsigned int)MIN(later_pings + 1, PINGS_KNOWN));
+	return !e->is_lost && later_pings > 0;
+}
+
+void resend_step(struct resender *r, struct resend_queue *q, const struct prober_peer *peer,
+		 bool is_reached, uint64_t now_ms)
+{
+	struct resend_entry *e, *next;
+	uint32_t sent = 0;
+
+	HASH_ITER(hh, q->entry, e, next)
+	{
+		if (judge(e, peer, is_reached, now_ms))
+			e->count = 0;
+		for (; e->is_lost && e->count && sent < RESEND_BURST; e->count--, sent++)
+			r->send_cb(&e->datagram, r->arg);
+		if (!e->count)
+			forget(r, q, e);
+	}
+}
+
+void resend_clear(struct resender *r, struct resend_queue *q)
+{
+	while (q->entry)
+		forget(r, q, q->entry);
+}
