@@ -151,4 +151,19 @@ static inline void pass_time(struct bf *b, uint32_t seconds)
 	}
 }
 
+static inline void list_distant(struct bf *b, const struct cell *c, const struct bf_in *in,
+				uint32_t nodes)
+{
+	struct dp_flow_fwd_key k = fwd_key(&in->pkt);
+	struct dp_distant_key key = {.svc_idx = svc_of(c)};
+	struct dp_self self;
+
+	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_self"), &(uint32_t){0}, &self), 0);
+	key.hash = (uint32_t)dp_flow_hash(self.seed, DP_HASH_5TUPLE, (uint8_t)c->family, k.client,
+					  k.vip, k.cport_be, k.vport_be, k.l4_proto);
+	bf_table_clear(bf_map(b, "dp_distant"));
+	assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_distant"), &key, &nodes, BPF_ANY), 0);
+	set_svc_flags(b, svc_of(c), DP_SVC_DISTANT);
+}
+
 #endif

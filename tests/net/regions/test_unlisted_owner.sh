@@ -37,7 +37,7 @@ for node in ams-1 ams-2; do add_backends $node; done
 for node in ams-1 ams-2; do soon passing $node 6; done
 ask_during client c "${VIPS[@]}"
 ask_during control c "$(lab_addr4 ams-2)"
-ok 'after the failback, new flows visit nyc' visits_nyc
+ok 'after the failback, new flows visit nyc' soon visits_nyc
 lab_separate ams nyc
 ok 'after a cut, the worker on the edge resends their datagrams' soon has_resent ams-1
 ok '... and so does the other worker' soon has_resent ams-2

@@ -285,6 +285,19 @@ static void test_drain_when_it_shifts_clients_then_the_route_waits_for_the_lists
 	node_stop(*state);
 }
 
+static void test_drain_when_no_service_uses_lists_then_the_route_changes_at_once(void **state)
+{
+	const char *policy[] = {"hash=packet"};
+
+	serve_locally(*state);
+	answer.is_in = false;
+	agent_service_set(current->agent, "dns", policy, 1, on_answer, NULL);
+	expect(0, "");
+	drain_region("r1", true);
+	assert_false(attracts_clients_after(0));
+	node_stop(*state);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -299,6 +312,7 @@ int main(void)
 		CASE(test_list_when_the_edge_has_just_announced_then_it_is_renewed_often),
 		CASE(test_drain_when_it_deserts_another_region_then_its_flows_are_listed),
 		CASE(test_drain_when_it_shifts_clients_then_the_route_waits_for_the_lists),
+		CASE(test_drain_when_no_service_uses_lists_then_the_route_changes_at_once),
 	};
 
 	return cmocka_run_group_tests_name("agent_failback", tests, setup_net, NULL);
