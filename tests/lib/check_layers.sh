@@ -30,7 +30,7 @@ may() {
 	hits=$(grep -nE '^#include "' "$dir"/*.[ch] 2>/dev/null | grep -vE "#include \"($allowed)" | grep -vE '#include "[a-z_]+\.h"')
 	[ -z "$hits" ] || { echo "$dir/ may include only: $allowed"; echo "$hits"; bad=1; }
 }
-may bpf                 'bpf/(abi|prog)/'
+may bpf                 'bpf/(abi|prog)/|bpf/lib/dp_map_types'
 may bpf/abi             'bpf/abi/'
 may bpf/lib             'bpf/(abi|lib)/'
 may bpf/edge            'bpf/(abi|lib|edge)/'
@@ -56,7 +56,7 @@ may edge/os             'edge/(base|os)/|gossip/base/err\.h|gossip/os/file\.h'
 may edge/model          'edge/(base|model)/|gossip/base/|bpf/abi/dp_abi\.h'
 may edge/route          'edge/(base|model|route)/|gossip/(gossip\.h|base/)|bpf/abi/'
 may edge/plan           'edge/(base|model|route|plan)/|gossip/base/|bpf/abi/'
-may edge/prober         'edge/prober/|gossip/(gossip\.h|base/)|bpf/abi/dp_(transit_|xlat_)?abi'
+may edge/prober         'edge/prober/|gossip/(gossip\.h|base/)|bpf/abi/dp_(copy_|transit_|xlat_)?abi'
 may edge/verdict        'edge/(base|model|verdict)/|gossip/base/|bpf/abi/dp_abi|bpf/abi/dp_hash'
 may edge/ipc            'edge/(base|ipc)/|gossip/base/err\.h|bpf/abi/'
 may edge/maps           'edge/(base|os|model|plan|ipc|maps)/|gossip/(base|os)/|bpf/abi/'

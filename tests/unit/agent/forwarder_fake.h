@@ -178,6 +178,12 @@ int mapw_get_host(const struct mapw *m, struct dp_host *ret_host)
 	return 0;
 }
 
+const struct dp_node *mapw_node(const struct mapw *m, uint32_t node_idx)
+{
+	(void)m;
+	return node_idx ? &maps->node[node_idx] : NULL;
+}
+
 struct dp_transit *mapw_transit(const struct mapw *m)
 {
 	static struct dp_transit marks;
