@@ -165,11 +165,16 @@ static enum fault unreplied(const struct verdict_port *p, const struct verdict_e
 	return FAULT_MUTE;
 }
 
+static bool has_new_witness(const struct verdict_port *p)
+{
+	return p->fault || p->share.is_inherited ||
+	       p->silence.witness_ms + VERDICT_ROUND_MS >= p->examine_ms;
+}
+
 /* A host's errors may be another application's, so each finding needs a further client that deserves a reply. */
 static bool are_errors_its_own(const struct verdict_port *p, const struct verdict_exam *x)
 {
-	return x->is_guest || p->fault || p->share.is_inherited ||
-	       p->silence.witness_ms + VERDICT_ROUND_MS >= p->examine_ms;
+	return x->is_guest || has_new_witness(p);
 }
 
 /* The requests reach a UDP socket, or may do so. */
@@ -232,6 +237,10 @@ static struct verdict_finding examine_udp(const struct verdict_port *p,
 			       : examine_replies(p, x, now_ms);
 	if (x->is_answer_due)
 		return MEASURED(stopped_inbound(p, x));
+	/* An earlier witness may have sent a long poll, which passed an allow list. */
+	if (x->filtered && p->past.replied_ms && p->share.shortfall && !p->share.is_witnessed &&
+	    !has_new_witness(p))
+		return UNDECIDED;
 	/* A one-way service knows few of its clients, and an allow list in the container would have counted the datagrams. */
 	if (is_witnessed || p->silence.findings || ip_is_zero(&p->past.known[0]) ||
 	    (!p->past.answered_ms && !x->filtered))
@@ -282,7 +291,8 @@ static struct verdict_finding measure(const struct verdict_port *p, const struct
 	if (is_stalled(p, x, now_ms))
 		return (struct verdict_finding){.fault = FAULT_STALLED,
 						.is_harmless = may_batch && !x->drops};
-	if (route && is_two_way && !p->round.sign[DP_SIGN_ACCEPTED])
+	if (route && (is_two_way || p->sibling.legacy || p->fault == route) &&
+	    !p->round.sign[DP_SIGN_ACCEPTED])
 		return MEASURED(route);
 	return p->l4_proto == IPPROTO_TCP ? examine_tcp(p, x, now_ms) : examine_udp(p, x, now_ms);
 }

@@ -169,6 +169,34 @@ static void test_a_late_poll_does_not_show_that_replies_pass_again(void **state)
 	assert_int_equal(port.fault, FAULT_NONE);
 }
 
+static void test_one_long_poll_does_not_vouch_for_a_containers_filtered_strangers(void **state)
+{
+	const struct verdict_exam filtered = {FOUND, .is_guest = true, .filtered = 6};
+
+	(void)state;
+	begin(UDP | SIBLING);
+	verdict_port_exam_begin(&port, now_ms);
+	port.share = (struct verdict_share){.shortfall = VERDICT_SHARE_FELL};
+	port.round.sign[DP_SIGN_REQUEST] = port.round.sign[DP_SIGN_OPENED] = 6;
+	port.silence.witness_ms = now_ms - 1500;
+	assert_int_equal(verdict_examine(&port, &filtered, now_ms).fault, FAULT_NONE);
+	port.silence.witness_ms = now_ms;
+	assert_int_equal(verdict_examine(&port, &filtered, now_ms).fault, FAULT_BLOCKED);
+}
+
+static void test_a_port_without_a_past_names_its_missing_route_after_a_takeover(void **state)
+{
+	const struct verdict_exam no_route = {FOUND, .is_guest = true, .route = FAULT_NO_ROUTE};
+
+	(void)state;
+	begin(UDP);
+	port.past = (struct verdict_past){0};
+	verdict_port_exam_begin(&port, now_ms);
+	assert_int_equal(verdict_examine(&port, &no_route, now_ms).fault, FAULT_NONE);
+	port.sibling.legacy = 0.9f;
+	assert_int_equal(verdict_examine(&port, &no_route, now_ms).fault, FAULT_NO_ROUTE);
+}
+
 static void test_a_container_is_not_blamed_when_its_filtered_strangers_leave(void **state)
 {
 	const struct scene filtered = {.traits = UDP | NO_PROBES | STRANGER | CHATTER,
@@ -492,6 +520,10 @@ int main(void)
 		cmocka_unit_test(test_late_polls_do_not_prolong_a_failed_trial),
 		cmocka_unit_test(test_a_late_poll_does_not_show_that_replies_pass_again),
 		cmocka_unit_test(test_a_container_is_not_blamed_when_its_filtered_strangers_leave),
+		cmocka_unit_test(
+			test_one_long_poll_does_not_vouch_for_a_containers_filtered_strangers),
+		cmocka_unit_test(
+			test_a_port_without_a_past_names_its_missing_route_after_a_takeover),
 		cmocka_unit_test(
 			test_an_earlier_examination_names_the_hop_of_a_container_without_requests),
 		cmocka_unit_test(
