@@ -71,7 +71,9 @@ struct dp_transit {
 	/* A SYN-ACK went to a known client; any client responded to one. */
 	struct dp_lanes handshake[DP_MASKS];
 	__u16 edge_idx[DP_OWN_LANES]; /* of the last such SYN-ACK */
-	__u16 offered[DP_OWN_LANES];  /* 1 + the place of the first such client since a handshake */
+	__u32 offered[DP_OWN_LANES];  /* the hash of the first such client since a handshake */
+	__u32 last_routed
+		[DP_OWN_LANES]; /* one client of `routed`, which other services cannot evict */
 	struct dp_return_marks return_marks[DP_MASKS];
 	struct dp_return_ways return_ways[DP_MASKS]; /* Writer edged. */
 	struct dp_transit_peer peer[DP_NODE_MAX];
@@ -82,6 +84,6 @@ struct dp_transit {
 	__u16 node_by_tag
 		[DP_XLAT_SLOTS]; /* the nodes that may send translated packets. Writer edged. */
 };
-DP_ASSERT_SIZE(struct dp_transit, 892288);
+DP_ASSERT_SIZE(struct dp_transit, 898432);
 
 #endif

@@ -46,19 +46,21 @@ static __always_inline void dp_transit_heard(__u32 node_idx, __u32 key, __u32 by
 	dp_mark_heard(node_idx);
 }
 
-static __always_inline __u32 dp_transit_place(const void *client)
+/* A known client's hash is never 0. */
+#define DP_KNOWN_HASH(client) (dp_addr_hash(client) | 1)
+#define DP_KNOWN_AT(hash) ((hash) >> (32 - DP_TRANSIT_CLIENT_BITS))
+
+static __always_inline void dp_transit_learn(__u32 *table, __u32 hash)
 {
-	return dp_addr_hash(client) >> (32 - DP_TRANSIT_CLIENT_BITS);
+	if (table[DP_KNOWN_AT(hash)] != hash)
+		table[DP_KNOWN_AT(hash)] = hash;
 }
 
-/* Is the client in that table of known clients? With is_proof, the client is added. */
-static __always_inline int dp_transit_knows(__u32 *table, const void *client, const int is_proof)
+/* Marks a reply that has not left yet, if an earlier one to its client has. */
+static __always_inline void dp_transit_try(struct dp_transit *t, __u32 svc_idx, __u32 hash)
 {
-	__u32 hash = dp_addr_hash(client) | 1, *known = &table[dp_transit_place(client)];
-
-	if (is_proof && *known != hash)
-		*known = hash;
-	return *known == hash;
+	if (t->routed[DP_KNOWN_AT(hash)] == hash || t->last_routed[svc_idx % DP_OWN_LANES] == hash)
+		dp_lanes_mark(&t->uplink[DP_MASK_OF(svc_idx)].tried, DP_BIT_OF(svc_idx));
 }
 
 /* A reply is redirected to an uplink. The uplink's hook looks at replies only until one has left in this tick. */
@@ -69,8 +71,7 @@ static __always_inline void dp_transit_redirect(struct dp_transit *t, struct __s
 	if (!DP_RARE(t && !(t->uplink[DP_MASK_OF(svc_idx)].passed & DP_BIT_OF(svc_idx))))
 		return;
 	skb->tc_index = DP_NOTE_REPLY;
-	if (dp_transit_knows(t->routed, client, 0))
-		dp_lanes_mark(&t->uplink[DP_MASK_OF(svc_idx)].tried, DP_BIT_OF(svc_idx));
+	dp_transit_try(t, svc_idx, DP_KNOWN_HASH(client));
 }
 
 /* A reply leaves in this frame. A silent gateway has the uplink's own MAC address (edge/forwarder/host/gateways.c). */
@@ -85,9 +86,10 @@ static __always_inline void dp_transit_leave(__u32 svc_idx, const void *client, 
 		return;
 	if (mac[0] != mac[3] || mac[1] != mac[4] || mac[2] != mac[5]) {
 		t->uplink[DP_MASK_OF(svc_idx)].passed |= DP_BIT_OF(svc_idx);
-		dp_transit_knows(t->routed, client, 1);
-	} else if (dp_transit_knows(t->routed, client, 0)) {
-		dp_lanes_mark(&t->uplink[DP_MASK_OF(svc_idx)].tried, DP_BIT_OF(svc_idx));
+		t->last_routed[svc_idx % DP_OWN_LANES] = DP_KNOWN_HASH(client);
+		dp_transit_learn(t->routed, DP_KNOWN_HASH(client));
+	} else {
+		dp_transit_try(t, svc_idx, DP_KNOWN_HASH(client));
 	}
 }
 
@@ -123,15 +125,14 @@ __noinline int dp_transit_offered(struct dp_work *w, __u32 svc_idx, __u32 edge_i
 	if (!t || !w || !svc || dp_may_drop_all_acks(svc->pps) ||
 	    dp_may_drop_all_acks(svc->source_pps))
 		return 0;
-	const __u8 *client = is_reply ? w->pkt.dst : w->pkt.src;
-	const __u16 place = (__u16)(dp_transit_place(client) + 1);
+	const __u32 hash = DP_KNOWN_HASH(is_reply ? w->pkt.dst : w->pkt.src);
 	/* Clients of other services may evict the client for which the lane waits. */
-	if (!dp_transit_knows(t->proved, client, 0) && t->offered[lane] != place)
+	if (t->proved[DP_KNOWN_AT(hash)] != hash && t->offered[lane] != hash)
 		return 0;
 	if (t->edge_idx[lane] != edge_idx)
 		t->edge_idx[lane] = (__u16)edge_idx;
 	if (!t->offered[lane])
-		t->offered[lane] = place;
+		t->offered[lane] = hash;
 	dp_lanes_mark(&t->handshake[DP_MASK_OF(lane)].tried, DP_BIT_OF(lane));
 	return 0;
 }
@@ -147,10 +148,11 @@ static __always_inline void dp_transit_responded(const struct dp_work *w, __u32 
 		return;
 	/* A client that fails while another one succeeds is unknown until its own next handshake. */
 	if (is_proof && t->offered[lane]) {
-		t->proved[(t->offered[lane] - 1u) % (1u << DP_TRANSIT_CLIENT_BITS)] = 0;
+		t->proved[DP_KNOWN_AT(t->offered[lane])] = 0;
 		t->offered[lane] = 0;
 	}
-	dp_transit_knows(t->proved, w->pkt.src, is_proof);
+	if (is_proof)
+		dp_transit_learn(t->proved, DP_KNOWN_HASH(w->pkt.src));
 	dp_lanes_mark(&t->handshake[DP_MASK_OF(lane)].passed, DP_BIT_OF(lane));
 }
 

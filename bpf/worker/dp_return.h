@@ -74,7 +74,7 @@ __noinline int dp_return_confirmed(struct dp_work *w, __u32 svc_idx, __u32 state
 	lane = DP_HANDSHAKE_LANE(svc_idx, w->tunnel.edge_idx);
 	/* The client has proved its address, so its lost first SYN-ACK counts like that of a known client. */
 	if ((state & DP_FLOW_SENT_BOTH) == DP_FLOW_SENT_BOTH) {
-		dp_transit_knows(t->proved, w->pkt.src, 1);
+		dp_transit_learn(t->proved, DP_KNOWN_HASH(w->pkt.src));
 		return dp_transit_offered(w, svc_idx, w->tunnel.edge_idx, 0);
 	}
 	marks = &t->return_marks[DP_MASK_OF(lane)];

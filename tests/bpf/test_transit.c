@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* The marks that show where packets stop. tests/net/health/test_transit.sh covers those of the uplink. */
+#include "bpf/abi/dp_hash.h"
 #include "bpf/abi/dp_transit_abi.h"
-#include "tests/bpf/second_cells.h"
+#include "tests/bpf/search_cells.h"
 
 static struct dp_transit *fresh_marks(const struct bf *b)
 {
@@ -72,16 +73,16 @@ static void test_drop_when_the_node_is_at_fault_then_its_service_is_marked(void 
 	}
 }
 
-#define SYN 0x02
-#define RST 0x04
-#define ACK 0x10
 #define LANE DP_HANDSHAKE_LANE(BF_SVC_HOST4, BF_NODE_V4)
+
+static const char *client = BF_CLIENT4;
 
 static void client_sends(struct bf *b, uint16_t port, uint8_t flags)
 {
 	struct bf_in in = packet(&cells[1], BF_NODE_V4, 0, 0);
 	struct bf_out out;
 
+	in.pkt.src = client;
 	in.pkt.sport = port;
 	in.pkt.tcp_flags = flags;
 	in.pkt.payload = 0;
@@ -93,7 +94,7 @@ static void client_sends(struct bf *b, uint16_t port, uint8_t flags)
 static char way_of_reply(struct bf *b, uint16_t port, uint8_t flags)
 {
 	struct bf_in in = {.pkt = {.src = "10.0.0.5",
-				   .dst = BF_CLIENT4,
+				   .dst = client,
 				   .sport = 8080,
 				   .dport = port,
 				   .l4_proto = IPPROTO_TCP,
@@ -125,14 +126,11 @@ static void test_return_when_direct_then_handshakes_show_which_way_works(void **
 		{"ede", 'e', ACK, {1, 1}, {0, 0, 0}, {1, 0}},
 		{"d", 'e', ACK, {0, 1}, {1, 1, 0}, {0, 1}},
 	};
-	const uint32_t svc_idx = BF_SVC_HOST4, bit = DP_BIT_OF(LANE), mask = DP_MASK_OF(LANE);
+	const uint32_t bit = DP_BIT_OF(LANE), mask = DP_MASK_OF(LANE);
 	struct bf *b = *state;
-	struct dp_svc svc;
 
 	bf_need(b);
-	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_svc"), &svc_idx, &svc), 0);
-	svc.flags |= DP_SVC_DIRECT;
-	assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_svc"), &svc_idx, &svc, 0), 0);
+	set_svc_flags(b, BF_SVC_HOST4, DP_SVC_DIRECT);
 	for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
 		struct dp_transit *t = fresh_marks(b);
 		uint16_t port = (uint16_t)(41000 + i);
@@ -175,6 +173,73 @@ static void test_handshake_when_its_client_is_evicted_then_the_lane_still_waits(
 	}
 }
 
+static uint32_t place_of(const char *text)
+{
+	uint32_t addr[4];
+
+	bf_addr(text, (uint8_t *)addr);
+	return dp_addr_hash(addr) >> (32 - DP_TRANSIT_CLIENT_BITS);
+}
+
+/* Another address with the place of BF_CLIENT4 in the tables of known clients. */
+static const char *rival(void)
+{
+	static char text[PKT_TEXT];
+
+	for (uint16_t i = 1; i == 1 || place_of(text) != place_of(BF_CLIENT4); i++)
+		snprintf(text, sizeof(text), "198.18.%d.%d", i / 256, i % 256);
+	return text;
+}
+
+static void test_handshake_when_a_stranger_has_the_awaited_place_then_it_is_ignored(void **state)
+{
+	struct bf *b = *state;
+	struct dp_lanes *marks = &fresh_marks(b)->handshake[DP_MASK_OF(LANE)];
+
+	client_sends(b, 43000, SYN);
+	way_of_reply(b, 43000, SYN | ACK);
+	client_sends(b, 43000, ACK);
+	client_sends(b, 43001, SYN);
+	way_of_reply(b, 43001, SYN | ACK);
+	assert_int_equal(marks->tried, DP_BIT_OF(LANE));
+	marks->tried = 0;
+	client = rival();
+	client_sends(b, 43002, SYN);
+	way_of_reply(b, 43002, SYN | ACK);
+	client = BF_CLIENT4;
+	assert_int_equal(marks->tried, 0);
+}
+
+/* Returns the marks that a worker's reply sets in a new tick, when this edge forwards it. */
+static uint32_t tried_by_reply(struct bf *b, const char *to)
+{
+	struct bf_in in = packet(&cells[1], BF_NODE_V4, DP_GRE_F_REPLY, 0);
+	struct dp_transit *t = bf_transit(b);
+	struct bf_out out;
+
+	in.pkt.src = in.pkt.dst;
+	in.pkt.sport = in.pkt.dport;
+	in.pkt.dst = to;
+	t->uplink[0] = (struct dp_lanes){0};
+	bf_run(b, BF_MESH_IN, &in, &out);
+	assert_int_equal(out.retval, ACT_REDIRECT);
+	return t->uplink[0].tried;
+}
+
+static void test_uplink_when_the_only_client_is_evicted_then_its_replies_still_count(void **state)
+{
+	struct bf *b = *state;
+	struct dp_transit *t = fresh_marks(b);
+
+	set_svc_flags(b, BF_SVC_HOST4, DP_SVC_DIRECT);
+	client_sends(b, 44000, SYN);
+	assert_int_equal(way_of_reply(b, 44000, SYN | ACK), 'd');
+	assert_int_equal(tried_by_reply(b, BF_CLIENT4), DP_BIT_OF(BF_SVC_HOST4));
+	memset(t->routed, 0xff, sizeof(t->routed)); /* clients of other services */
+	assert_int_equal(tried_by_reply(b, BF_CLIENT4), DP_BIT_OF(BF_SVC_HOST4));
+	assert_int_equal(tried_by_reply(b, rival()), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -186,6 +251,12 @@ int main(void)
 				       setup),
 		cmocka_unit_test_setup(
 			test_handshake_when_its_client_is_evicted_then_the_lane_still_waits, setup),
+		cmocka_unit_test_setup(
+			test_handshake_when_a_stranger_has_the_awaited_place_then_it_is_ignored,
+			setup),
+		cmocka_unit_test_setup(
+			test_uplink_when_the_only_client_is_evicted_then_its_replies_still_count,
+			setup),
 	};
 
 	return cmocka_run_group_tests(tests, bf_group_setup, bf_group_teardown);
