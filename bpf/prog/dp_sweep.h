@@ -42,6 +42,8 @@ __noinline int dp_sweep_correct(struct __sk_buff *skb)
 	if (!r || (r->state & (DP_FLOW_CLOSING | DP_FLOW_LAPSED)) ||
 	    (!w->rev_key.pad[0] && w->rev_key.l4_proto != IPPROTO_TCP))
 		return 0;
+	if (r->state & DP_FLOW_READING)
+		dp_socket_note_reading(skb, w, r);
 	if ((r->state & DP_FLOW_HAD_SOCKET) && dp_ago_s(r->seen_s) <= 1)
 		return 0;
 	found = dp_socket_state(skb, &w->rev_key, r, 0);

@@ -188,7 +188,7 @@ static __always_inline int dp_flow_is_current(const struct dp_work *w, const str
 {
 	return f->seen_s == dp_now_s() && f->edge_idx == w->tunnel.edge_idx &&
 	       !(w->pkt.tcp_flags & (DP_TCP_SYN | DP_TCP_FIN | DP_TCP_RST)) &&
-	       !(f->state & DP_FLOW_LAPSED) && !dp_second_marks(w);
+	       !(f->state & (DP_FLOW_LAPSED | DP_FLOW_READING)) && !dp_second_marks(w);
 }
 
 /* May the packet belong to a connection with the same ports on another worker? The connection here must be closed or unassured,

@@ -140,6 +140,8 @@ static __always_inline __u32 dp_flow_reply(struct __sk_buff *skb, struct dp_work
 	dp_back_set(w, r);
 	if (is_assured && (r->state & DP_FLOW_SENT_BOTH) == DP_FLOW_SENT_BOTH)
 		w->back.way = DP_FLOW_SENT_BY_EDGE;
+	if (w->pkt.tcp_flags & DP_TCP_FIN)
+		dp_socket_note_reading(skb, w, r);
 	/* The last packets of a removed backend still reach their client. */
 	if (l->live)
 		dp_reply_update(skb, w, l, r, is_assured);

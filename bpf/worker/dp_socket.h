@@ -12,6 +12,10 @@
 
 #define DP_QUEUED_MAX_BYTES 65536u	     /* may wait between this program and the socket */
 #define DP_SOCKET_OUT_OF_SEQUENCE (1u << 31) /* a result that is no part of a flow's state */
+#define DP_RCV_SHUTDOWN 1
+
+/* Set before loading: the offset of sk_shutdown in the kernel's struct sock, or 0 if the programs cannot read it. */
+const volatile __u32 dp_shutdown_offset = 0;
 
 /* Names the socket that would get a packet from `remote` to `local`. Returns the size of the tuple. */
 static __always_inline __u32 dp_socket_name(struct bpf_sock_tuple *t, const void *remote,
@@ -37,6 +41,7 @@ static __always_inline __u32 dp_socket_of_connection(struct __sk_buff *skb,
 	struct bpf_sock *sk = bpf_skc_lookup_tcp(skb, t, bytes, netns, 0);
 	__u32 state, device, found = DP_FLOW_HAD_SOCKET;
 	struct bpf_tcp_sock *tcp;
+	const __u8 *raw;
 
 	if (!sk)
 		return DP_FLOW_LAPSED;
@@ -47,12 +52,14 @@ static __always_inline __u32 dp_socket_of_connection(struct __sk_buff *skb,
 	/* A reset may repeat the number of its sender's FIN. */
 	if (tcp && bpf_ntohl(*seq_be) + 1 - tcp->rcv_nxt > DP_QUEUED_MAX_BYTES)
 		found |= DP_SOCKET_OUT_OF_SEQUENCE;
+	/* close(2) shuts down both directions before it sends the FIN, and then shows FIN_WAIT2 as TIME_WAIT. */
+	raw = dp_shutdown_offset && state == BPF_TCP_FIN_WAIT1 ? (void *)bpf_skc_to_tcp_sock(sk)
+							       : 0;
+	if (raw ? !(raw[dp_shutdown_offset] & DP_RCV_SHUTDOWN) : state == BPF_TCP_FIN_WAIT2)
+		found |= DP_FLOW_READING;
 	bpf_sk_release(sk);
 	if (state == BPF_TCP_LISTEN || state == BPF_TCP_TIME_WAIT)
 		return DP_FLOW_LAPSED;
-	/* After close(2), the kernel shows this state as TIME_WAIT. */
-	if (state == BPF_TCP_FIN_WAIT2)
-		found |= DP_FLOW_READING;
 	return device ? 0 : found;
 }
 
@@ -98,6 +105,17 @@ static __always_inline __u32 dp_socket_first_look(struct __sk_buff *skb, const s
 	return dp_socket_state(skb, &w->rev_key, r, 0) & DP_FLOW_HAD_SOCKET;
 }
 
+/* Records whether a limited application still has its socket after its FIN. */
+static __always_inline void dp_socket_note_reading(struct __sk_buff *skb, const struct dp_work *w,
+						   struct dp_flow_rev *r)
+{
+	__u32 found =
+		dp_has_limit(dp_local_get(r->slot)) ? dp_socket_state(skb, &w->rev_key, r, 0) : 0;
+
+	if ((found ^ r->state) & DP_FLOW_READING)
+		dp_state_change(r, found & DP_FLOW_READING, ~found & DP_FLOW_READING);
+}
+
 /* Asks the socket about a client's packet that resets the connection, or follows the backend's FIN. Returns 1 for a reset that the
  * backend's kernel will ignore. If the kernel takes it after all, the sweep misses the socket. */
 static __always_inline int dp_socket_ignores(struct __sk_buff *skb, const struct dp_work *w,
@@ -112,7 +130,7 @@ static __always_inline int dp_socket_ignores(struct __sk_buff *skb, const struct
 					   &seq_be, sizeof(seq_be)) &&
 		       (dp_socket_state(skb, &w->rev_key, r, &seq_be) & DP_SOCKET_OUT_OF_SEQUENCE);
 	if ((r->state & DP_FLOW_FIN_OUT) && !(w->pkt.tcp_flags & DP_TCP_FIN))
-		dp_state_change(r, dp_socket_state(skb, &w->rev_key, r, 0) & DP_FLOW_READING, 0);
+		dp_socket_note_reading(skb, w, r);
 	return 0;
 }
 

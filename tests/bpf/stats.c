@@ -28,6 +28,7 @@ static void print_program(const struct bpf_program *p)
 static void enable_features(struct dp *skel, const struct dp_kernel *kernel)
 {
 	skel->rodata->dp_has_meta = kernel->has_meta;
+	skel->rodata->dp_shutdown_offset = kernel->shutdown_offset;
 	skel->rodata->dp_has_segment = 1;
 	skel->rodata->dp_has_site = 1;
 	skel->rodata->dp_has_prev = 1;

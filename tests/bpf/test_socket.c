@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* The sweep compares a container's connections with its sockets. A flow without a socket has either ended or passed through NAT. */
+#include <linux/filter.h>
 #include <netinet/tcp.h>
 
 #include "tests/bpf/guest_sockets.h"
@@ -275,6 +276,39 @@ static void test_fin_when_the_application_still_reads_then_it_keeps_a_place(void
 		}
 }
 
+/* The server's socket stays in FIN_WAIT1, because the client drops all packets. */
+static void test_fin_when_it_is_unacknowledged_then_only_close_returns_the_place(void **state)
+{
+	enum { BY_FIN, BY_CLIENT, BY_SWEEP };
+	const struct sock_fprog drop = {1, &(struct sock_filter)BPF_STMT(BPF_RET | BPF_K, 0)};
+
+	for (g = guests; g < guests + 2; g++)
+		for (int noticed = BY_FIN; noticed <= BY_SWEEP; noticed++) {
+			int server = start_limited(state);
+
+			assert_int_equal(setsockopt(client, SOL_SOCKET, SO_ATTACH_FILTER, &drop,
+						    sizeof(drop)),
+					 0);
+			if (noticed != BY_FIN) {
+				assert_int_equal(shutdown(server, SHUT_WR), 0);
+				respond(SEEN, TH_FIN | ACK);
+				assert_int_equal(places(), 1);
+				request(SEEN, ACK);
+				run_step(b, DP_SWEEP_PLACES, "dp_places");
+				assert_int_equal(places(), 1);
+			}
+			close(server);
+			if (noticed == BY_FIN)
+				respond(SEEN, TH_FIN | ACK);
+			else if (noticed == BY_CLIENT)
+				request(SEEN, ACK);
+			else
+				run_step(b, DP_SWEEP_PLACES, "dp_places");
+			assert_int_equal(places(), 0);
+			close(client);
+		}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -285,6 +319,8 @@ int main(void)
 		cmocka_unit_test(test_socket_when_it_has_a_local_callers_alias_then_it_is_found),
 		cmocka_unit_test(test_reset_when_it_is_out_of_sequence_then_the_connection_stays),
 		cmocka_unit_test(test_fin_when_the_application_still_reads_then_it_keeps_a_place),
+		cmocka_unit_test(
+			test_fin_when_it_is_unacknowledged_then_only_close_returns_the_place),
 	};
 
 	return cmocka_run_group_tests(tests, bf_group_setup, bf_group_teardown);

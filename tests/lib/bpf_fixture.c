@@ -432,6 +432,7 @@ static int prepare(uint32_t mesh_l2, struct bf **ret_bf)
 		fail_msg("REQUIRE=%s, but this kernel lets XDP leave no metadata", require);
 	b->has_meta = kernel.has_meta && !getenv("NO_META");
 	b->skel->rodata->dp_has_meta = b->has_meta;
+	b->skel->rodata->dp_shutdown_offset = kernel.shutdown_offset;
 	*ret_bf = b;
 	return 0;
 }

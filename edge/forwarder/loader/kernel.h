@@ -10,12 +10,15 @@
 #define EDGE_FORWARDER_LOADER_KERNEL_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "gossip/base/err.h"
 
 struct dp_kernel {
 	bool has_meta; /* XDP may leave metadata in front of a packet; a driver may have no room for it all the same */
 	bool has_tcx; /* TC programs are links in a chain of their own, before clsact: edge/forwarder/loader/tcx.c */
+	uint32_t
+		shutdown_offset; /* of sk_shutdown in struct sock; 0 = TC programs cannot read it */
 };
 
 int dp_kernel_probe(struct dp_kernel *ret_kernel, struct err *e);

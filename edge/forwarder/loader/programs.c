@@ -49,6 +49,7 @@ static int set_constants(const struct dp_loader *d, struct bpf_object *obj, stru
 	constants->dp_has_segment = d->cfg.has_segment;
 	constants->dp_has_meta = d->kernel.has_meta;
 	constants->dp_has_tcx = d->kernel.has_tcx;
+	constants->dp_shutdown_offset = d->kernel.shutdown_offset;
 	constants->dp_client_sets = d->client_sets;
 	constants->dp_young_sets = d->young_sets;
 	constants->dp_young_prev_sets = d->young_prev_sets;
