@@ -43,6 +43,7 @@ enum dp_sweep_step {
 	DP_SWEEP_REV,
 	DP_SWEEP_FWD,
 	DP_SWEEP_END,
+	DP_SWEEP_ENDED, /* edgefwd has found that the hidden sockets of these flows are gone */
 	DP_SWEEP_PLACES
 };
 #define DP_SWEEP_KEYS 80u /* a test run's packet must fit in a page */

@@ -32,7 +32,7 @@ static __always_inline int dp_flow_is_abandoned(struct dp_work *w, const struct 
 
 /* Lets the flow dp_work.rev_key lapse if it has ended without a packet that says so. */
 /* Work: reads rev_key; changes fwd_key, rev. */
-__noinline int dp_sweep_correct(struct __sk_buff *skb)
+__noinline int dp_sweep_correct(struct __sk_buff *skb, __u32 has_ended)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_flow_rev *r = w ? dp_rev_assured(&w->rev_key) : 0;
@@ -44,9 +44,9 @@ __noinline int dp_sweep_correct(struct __sk_buff *skb)
 		return 0;
 	if (r->state & DP_FLOW_READING)
 		dp_socket_note_reading(skb, w, r);
-	if ((r->state & DP_FLOW_HAD_SOCKET) && dp_ago_s(r->seen_s) <= 1)
+	if ((has_ended || (r->state & DP_FLOW_HAD_SOCKET)) && dp_ago_s(r->seen_s) <= 1)
 		return 0;
-	found = dp_socket_state(skb, &w->rev_key, r, 0);
+	found = has_ended ? DP_FLOW_LAPSED : dp_socket_state(skb, &w->rev_key, r, 0);
 	if (!found && dp_flow_is_abandoned(w, r))
 		found = DP_FLOW_LAPSED;
 	if (found & ~r->state)
@@ -183,8 +183,8 @@ __noinline int dp_sweep_key(struct __sk_buff *skb, __u32 step, __u32 offset)
 	if (!w || !room || bpf_skb_load_bytes(skb, offset, &w->fwd_key, sizeof(w->fwd_key)) ||
 	    bpf_skb_load_bytes(skb, offset, &w->rev_key, sizeof(w->rev_key)))
 		return 1;
-	if (step == DP_SWEEP_REV || step == DP_SWEEP_PLACES)
-		dp_sweep_correct(skb);
+	if (step == DP_SWEEP_REV || step == DP_SWEEP_ENDED || step == DP_SWEEP_PLACES)
+		dp_sweep_correct(skb, step == DP_SWEEP_ENDED);
 	if (step == DP_SWEEP_REV)
 		dp_sweep_count();
 	if (step == DP_SWEEP_PLACES)
@@ -195,7 +195,7 @@ __noinline int dp_sweep_key(struct __sk_buff *skb, __u32 step, __u32 offset)
 		dp_sweep_fwd(&w->fwd_key);
 	else if (step == DP_COPY_REV)
 		copied = dp_sweep_copy(&dp_rev, &dp_rev_prev, &w->rev_key);
-	else
+	else if (step == DP_COPY_FWD)
 		copied = dp_sweep_copy(&dp_fwd, &dp_fwd_prev, &w->fwd_key);
 	if (copied > 0 && step == DP_COPY_FWD)
 		(void)dp_room_count(&w->fwd_key, 1);

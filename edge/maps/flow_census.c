@@ -11,20 +11,18 @@
 #include <unistd.h>
 
 #include "edge/base/array.h"
-#include "edge/maps/socket_probe.h"
 #include "edge/model/share.h"
+#include "edge/os/socket_probe.h"
 
 #define BATCH                                                                                      \
 	256 /* entries in one system call; a bucket of the hash must fit, and they stay in the cache */
-#define PROBE_AFTER_S 2 /* a connection that was heard more recently has its socket */
-#define PROBES_MAX 8192 /* in one walk, for backends that are not drained: some 20 ms */
+#define PROBE_AFTER_S 2	  /* a connection that was heard more recently has its socket */
+#define LOOKUPS_MAX 24576 /* in one walk, for backends that are not drained: some 60 ms */
 
 struct walk {
 	struct flow_census *census;
 	uint32_t now_s;
-	struct mnl_socket *probe; /* NULL: sockets cannot be looked up */
-	uint32_t probes;
-	bool may_nat;
+	struct socket_probe probe;
 	uint32_t index[BATCH];
 	struct dp_young set[BATCH];
 	struct dp_flow_rev_key key[BATCH];
@@ -42,37 +40,23 @@ uint32_t flow_census_now_s(uint32_t hz)
 	return (uint32_t)((uint64_t)times(&unused) * unit_ns / (uint64_t)tick.tv_nsec / hz);
 }
 
-static enum socket_state probe(struct walk *w, const struct dp_flow_rev_key *k,
-			       const struct dp_flow_rev *r)
+static bool is_socket_over(struct walk *w, const struct dp_flow_rev_key *k,
+			   const struct dp_flow_rev *r)
 {
 	const struct census_backend *b = &w->census->backend[r->slot];
 	const struct dp_host *host = &w->census->host;
 	uint32_t ifindex = ip_is_v4(&b->addr) ? host->deliver_ifindex4 : host->deliver_ifindex6;
 	/* A caller on this machine appears under an alias; see bpf/worker/dp_alias.h. */
-	const uint8_t *remote[] = {k->client, r->vip, model_placeholder[!ip_is_v4(&b->addr)].b};
-	struct socket_name name = {.local = b->addr,
-				   .local_port = ntohs(k->bport_be),
-				   .remote_port = ntohs(k->cport_be),
-				   .ifindex = ifindex ? ifindex : host->mesh_ifindex};
-	enum socket_state state = SOCKET_ABSENT;
+	struct socket_query q = {.name = {.local = b->addr,
+					  .remote = ip_from_bytes(AF_INET6, k->client),
+					  .local_port = ntohs(k->bport_be),
+					  .remote_port = ntohs(k->cport_be),
+					  .ifindex = ifindex ? ifindex : host->mesh_ifindex},
+				 .alias = {r->vip, model_placeholder[!ip_is_v4(&b->addr)].b},
+				 .was_found = r->state & DP_FLOW_HAD_SOCKET};
 
-	if (!w->probe || !b->is_on_host || (!b->is_drained && w->probes++ >= PROBES_MAX))
-		return SOCKET_UNKNOWN;
-	for (size_t i = 0; state == SOCKET_ABSENT && i < sizeof(remote) / sizeof(remote[0]); i++) {
-		memcpy(name.remote.b, remote[i], sizeof(name.remote.b));
-		state = socket_probe(w->probe, &name);
-	}
-	return state;
-}
-
-/* NAT may hide the socket of a connection, unless the worker has found that socket before. */
-static bool is_socket_over(struct walk *w, const struct dp_flow_rev_key *k,
-			   const struct dp_flow_rev *r)
-{
-	enum socket_state state = probe(w, k, r);
-
-	return state == SOCKET_FINISHED ||
-	       (state == SOCKET_ABSENT && (!w->may_nat || (r->state & DP_FLOW_HAD_SOCKET)));
+	return b->is_on_host && (b->is_drained || w->probe.lookups < LOOKUPS_MAX) &&
+	       socket_probe_is_over(&w->probe, &q);
 }
 
 static void list_flow(struct census_list *l, const struct dp_flow_rev_key *k,
@@ -182,16 +166,14 @@ int flow_census_take(struct flow_census *c)
 		return -ENOMEM;
 	w->census = c;
 	w->now_s = flow_census_now_s(hz);
-	w->probe = socket_probe_open();
-	w->may_nat = socket_probe_may_nat();
+	socket_probe_open(&w->probe, false);
 	/* In this order, a flow that becomes assured during the walk may be counted twice but is never missed. */
 	rc = walk_map(w, false);
 	if (!rc)
 		rc = walk_map(w, true);
 	if (c->list.count)
 		qsort(c->list.flow, c->list.count, sizeof(*c->list.flow), by_slot_and_hash);
-	if (w->probe)
-		mnl_socket_close(w->probe);
+	socket_probe_close(&w->probe);
 	free(w);
 	return rc;
 }

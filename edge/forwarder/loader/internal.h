@@ -24,7 +24,7 @@ struct dp_sweep {
 	bool is_running;
 	uint32_t step, bucket; /* enum dp_sweep_step, and the place in that step's table */
 	uint32_t uncopied;
-	bool is_whole;		/* otherwise only dp_places is swept */
+	bool is_whole;		/* otherwise only the limits are corrected */
 	uint64_t limit_changes; /* dp_beat.limit_changes when the last whole sweep began */
 	int32_t held, rested_s; /* the entries that the last sweep left, and the time since */
 };
@@ -56,6 +56,7 @@ struct dp_loader {
 	struct dp_room *room;	    /* mapped */
 	struct bpf_object *sweeper; /* NULL until the first sweep */
 	struct dp_sweep sweep;
+	int32_t unprobed_s;	 /* the time since a sweep last looked for hidden sockets */
 	struct cgroups *cgroups; /* cgroups.c; NULL until a program is needed */
 };
 

@@ -15,6 +15,7 @@ TCP_REPAIR = 19
 selector = selectors.DefaultSelector()
 accepted = {backend: [] for backend in BACKENDS}
 clients, results = [], []
+listeners = {}
 servers = {}  # the backend of each UDP client
 
 
@@ -34,7 +35,9 @@ def accept(listener, backend):
 
 
 def echo(sock, backend):
-    if not sock.send(sock.recv(1)):
+    if data := sock.recv(1):
+        sock.send(data)
+    else:
         accepted[backend].remove(sock)
         selector.unregister(sock)
         sock.close()
@@ -104,14 +107,34 @@ def talk(count, vip, space="c"):
     return sum(use([flow]) and use([flow]) for flow in flows)
 
 
+def finish(count, vip, how):
+    """Connect one after another. The server ends its side, and the client stays."""
+    for served in range(int(count)):
+        if not connect(1, vip):
+            return served
+        (sockets,) = filter(None, accepted.values())
+        if how == "shutdown":
+            sockets[-1].shutdown(socket.SHUT_WR)
+        else:
+            selector.unregister(sockets[-1])
+            sockets.pop().close()
+    return count
+
+
+def bind(backend, device):
+    option = socket.SOL_SOCKET, socket.SO_BINDTODEVICE
+    listeners[backend].setsockopt(*option, device.encode())
+    return 0
+
+
 def held():
     return " ".join(str(len(sockets)) for sockets in accepted.values())
 
 
-def vanish():
-    """End all connections without a packet, as a kernel does after a timeout."""
+def vanish(kept=0):
+    """End connections without a packet, as a kernel does after a timeout."""
     for sockets in clients, *accepted.values():
-        while sockets:
+        while len(sockets) > int(kept):
             with sockets.pop() as sock:
                 if sockets is not clients:
                     selector.unregister(sock)
@@ -139,7 +162,8 @@ for name in BACKENDS:
     node, port = name.split(":")
     enter(node)
     options = dict(family=socket.AF_INET6, backlog=2000, dualstack_ipv6=True)
-    watch(socket.create_server(("::", int(port)), **options), accept, name)
+    listeners[name] = socket.create_server(("::", int(port)), **options)
+    watch(listeners[name], accept, name)
     udp = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)
     udp.bind(("::", int(port)))
     watch(udp, echo_datagram, name)

@@ -136,4 +136,24 @@ soon is_up 16
 ok '... and they stay when the backend that relayed them goes' gives 0 moved fra-2:7000
 lab_ctl fra-1 service set game hash=packet >/dev/null
 ok 'status reports a limit that hash=packet disables' soon is_reported limit_not_enforced
+gives 0 close
+
+VIP=198.51.100.6 VIP6=2001:db8:100::6
+lab_ctl fra-2 service add few --vip $VIP --vip $VIP6 --port tcp/7000 >/dev/null
+for addr in "$(lab_addr4 fra-2)" "[$(lab_addr6 fra-2)]"; do
+	lab_ctl fra-2 backend add few "$addr:7000" --check none --max-conns 3 >/dev/null
+done
+soon is_up 18
+ok 'connections that the application has closed take no place' gives 12 finish 12 $VIP close
+ok '... but half-closed ones do' gives 3 finish 12 $VIP shutdown
+gives 0 close
+has_few() { is "$(map fra-2 dp_places 'map(select(.key.l4_proto == 6)) | length') $(lab_ctl fra-2 --json backend list few | jq '[.backends[].flows] | add')" "$1 $1"; }
+# The older connection stays, so a sweep has judged it when the others are gone.
+keeps_only_live() { gives 1 connect 1 $VIP && gives 1 connect 1 $VIP6 && gives 1 connect 1 $VIP && gives 0 vanish 1 && soon has_few 1; }
+gives 0 bind fra-2:7000 eth0
+ok 'sockets that are bound to a device count until they vanish' keeps_only_live
+gives 0 close
+lab_in fra-2 nft 'add table inet t; add chain inet t c { type nat hook prerouting priority -100; }; add rule inet t c tcp dport 7000 redirect to 7001'
+ok '... and so do those behind DNAT' keeps_only_live
+ok '... which has taken effect' gives '0 0 1 0 0' held
 tap_end

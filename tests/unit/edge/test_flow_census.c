@@ -13,7 +13,7 @@
 #include <cmocka.h>
 
 #include "edge/maps/flow_census.h"
-#include "edge/maps/socket_probe.h"
+#include "edge/os/socket_probe.h"
 
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
 #define HZ 250
@@ -224,13 +224,14 @@ static int connect_pair(int *ret_client, int *ret_server)
 
 static void test_take_when_sockets_are_gone_then_their_entries_do_not_count(void **state)
 {
-	struct mnl_socket *probe = socket_probe_open();
+	struct socket_probe probe;
 	int client, server, listener, tries = 500;
 
 	(void)state;
 	need_maps();
-	assert_non_null(probe);
-	mnl_socket_close(probe);
+	socket_probe_open(&probe, false);
+	assert_non_null(probe.diag);
+	socket_probe_close(&probe);
 	listener = connect_pair(&client, &server);
 	for (uint16_t port = 1; port <= ENTRIES; port++)
 		put_assured(key_of(IPPROTO_TCP, htons(port), htons(1)),
