@@ -38,11 +38,10 @@ static __always_inline void dp_transit_sent(__u32 node_idx, __u32 key, __u32 byt
 
 static __always_inline void dp_transit_heard(__u32 node_idx, __u32 key, __u32 bytes)
 {
-	struct dp_transit *t = dp_transit_get();
+	struct dp_transit_peer *peer = dp_transit_peer(node_idx);
 
-	if (t)
-		dp_lanes_mark(&t->peer[node_idx % DP_NODE_MAX].heard,
-			      DP_LANE_OF_TOKEN(key) | DP_LANE_OF_SIZE(bytes));
+	if (peer)
+		dp_lanes_mark(&peer->heard, DP_LANE_OF_TOKEN(key) | DP_LANE_OF_SIZE(bytes));
 	dp_mark_heard(node_idx);
 }
 

@@ -9,7 +9,6 @@
 
 #include "bpf/edge/dp_share.h"
 #include "bpf/lib/dp_nat.h"
-#include "bpf/lib/dp_uplink.h"
 #include "bpf/worker/dp_own.h"
 #include "bpf/worker/dp_socket.h"
 

@@ -25,8 +25,7 @@ static __always_inline int dp_flow_is_abandoned(struct dp_work *w, const struct 
 	if (w->rev_key.l4_proto != IPPROTO_TCP || dp_ago_s(r->seen_s) <= DP_RETRANSMIT_MAX_S)
 		return 0;
 	w->rev = *r;
-	dp_fwd_key_back(w);
-	f = dp_fwd_assured(&w->fwd_key);
+	f = dp_fwd_assured(dp_fwd_key_back(w));
 	return f && dp_fwd_is_of(f, w) && (__s32)(r->seen_s - f->seen_s) > DP_UNANSWERED_S;
 }
 
@@ -77,8 +76,7 @@ static __always_inline void dp_sweep_rev(struct dp_work *w, struct dp_room *room
 	if (is_live && (!(r->state & DP_FLOW_LAPSED) || dp_ago_s(r->seen_s) <= DP_IDLE_TCP_HALF_S))
 		return;
 	w->rev = *r;
-	dp_fwd_key_back(w);
-	f = dp_fwd_assured(&w->fwd_key);
+	f = dp_fwd_assured(dp_fwd_key_back(w));
 	if (f && !dp_fwd_is_of(f, w))
 		f = 0;
 	if (is_live && is_tcp && f && dp_lapse_is_uncertain(f, r))
@@ -101,11 +99,10 @@ static __always_inline void dp_sweep_rev(struct dp_work *w, struct dp_room *room
 __noinline int dp_sweep_count(void)
 {
 	struct dp_work *w = dp_work_get();
-	struct dp_flow_rev *r;
+	struct dp_flow_rev *r = w ? dp_rev_find(&w->rev_key, 0) : 0;
 
-	r = w ? dp_rev_find(&w->rev_key, 0) : 0;
 	if (!r || !dp_has_limit(dp_local_get(r->slot)) || !dp_limit_covers(&w->rev_key, r->state) ||
-	    !dp_rev_is_open(r, w->rev_key.l4_proto, 1))
+	    !dp_rev_is_open(r, w->rev_key.l4_proto))
 		return 0;
 	dp_limit_take(r->slot, 1);
 	return 1;

@@ -8,7 +8,6 @@
 #include "bpf/edge/dp_ptb.h"
 #include "bpf/lib/dp_count.h"
 #include "bpf/lib/dp_encap.h"
-#include "bpf/lib/dp_frag_table.h"
 #include "bpf/lib/dp_lookup.h"
 #include "bpf/lib/dp_see.h"
 #include "bpf/lib/dp_split.h"

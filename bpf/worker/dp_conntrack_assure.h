@@ -14,7 +14,7 @@
 #include "bpf/worker/dp_socket.h"
 
 /* dp_work.fwd_key, from the reverse entry (rev_key, rev). */
-static __always_inline void dp_fwd_key_back(struct dp_work *w)
+static __always_inline struct dp_flow_fwd_key *dp_fwd_key_back(struct dp_work *w)
 {
 	__builtin_memset(&w->fwd_key, 0, sizeof(w->fwd_key));
 	dp_addr_copy(w->fwd_key.client, w->rev_key.client);
@@ -23,6 +23,7 @@ static __always_inline void dp_fwd_key_back(struct dp_work *w)
 	w->fwd_key.vport_be = w->rev.vport_be;
 	w->fwd_key.l4_proto = w->rev_key.l4_proto;
 	w->fwd_key.pad[0] = w->rev_key.pad[0]; /* see dp_outbound_flow.h */
+	return &w->fwd_key;
 }
 
 /* Is this the forward entry that belongs to the reverse one? The client may have begun anew elsewhere. */
@@ -54,8 +55,7 @@ static __noinline int dp_flow_assure(struct dp_work *w)
 
 	if (!l || dp_svc_is_loose(l->svc_idx))
 		return -1;
-	dp_fwd_key_back(w);
-	f = dp_fwd_find(&w->fwd_key, 0);
+	f = dp_fwd_find(dp_fwd_key_back(w), 0);
 	if (f && !dp_fwd_is_of(f, w))
 		return -1;
 	w->rev.proof = DP_REQUEST_DONE;
@@ -80,8 +80,7 @@ __noinline int dp_flow_retire(void)
 	if (!r || (r->state & DP_FLOW_DIRECT))
 		return 0;
 	w->rev = *r;
-	dp_fwd_key_back(w);
-	f = dp_fwd_assured(&w->fwd_key);
+	f = dp_fwd_assured(dp_fwd_key_back(w));
 	if (f && dp_fwd_is_of(f, w)) {
 		w->fwd = *f;
 		w->fwd.state = w->rev.state;
@@ -114,13 +113,16 @@ __noinline int dp_flow_tick(struct dp_work *w, __u32 slot, __u32 state, __u32 is
 				       : dp_affinity_note(slot, DP_AFFINITY_USED);
 }
 
-/* What a client's ACK has to repeat of the SYN-ACK, folded; 0 = there was none. */
-static __always_inline __u16 dp_flow_proof(__be32 seq_be, __u32 is_reply)
+/* The number at this offset of the TCP header plus `step`, folded, or 0. A client's ACK repeats that of the SYN-ACK plus 1. */
+static __always_inline __u16 dp_flow_proof(struct __sk_buff *skb, const struct dp_pkt *p,
+					   __u32 offset, __u32 step)
 {
-	__u32 next = bpf_ntohl(seq_be) + (is_reply ? 1 : 0);
-	__u16 folded = (__u16)(next ^ next >> 16);
+	__u32 number;
 
-	return folded ? folded : 0xffff;
+	if (bpf_skb_load_bytes(skb, p->l4_off + offset, &number, sizeof(number)))
+		return 0;
+	number = bpf_ntohl(number) + step;
+	return (__u16)(number ^ number >> 16) ?: 0xffff;
 }
 
 /* Can this packet show that its client is real, or that there is more to come than one answer? */
@@ -141,7 +143,6 @@ __noinline enum dp_step dp_flow_prove(struct __sk_buff *skb)
 	struct dp_flow_rev *r;
 	struct dp_local *l = w ? dp_local_get(w->hop.slot) : 0;
 	enum dp_step out;
-	__be32 ack_be;
 
 	if (!l)
 		return DP_GO;
@@ -159,11 +160,9 @@ __noinline enum dp_step dp_flow_prove(struct __sk_buff *skb)
 		return DP_GO;
 	}
 	if (w->pkt.l4_proto == IPPROTO_TCP) {
-		if (!r->proof ||
-		    bpf_skb_load_bytes(skb, w->pkt.l4_off + offsetof(struct tcphdr, ack_seq),
-				       &ack_be, sizeof(ack_be)))
+		if (!r->proof)
 			return DP_GO;
-		if (dp_flow_proof(ack_be, 0) != r->proof)
+		if (dp_flow_proof(skb, &w->pkt, offsetof(struct tcphdr, ack_seq), 0) != r->proof)
 			return DP_IS_ORPHAN;
 		dp_return_confirmed(w, l->svc_idx, r->state);
 	}

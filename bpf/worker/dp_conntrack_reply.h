@@ -24,17 +24,6 @@ static __noinline void dp_flow_tell(struct dp_work *w, __u32 is_query)
 		f->state = w->rev.state;
 }
 
-/* The same packet behind a SYN-ACK: what the client has to repeat. */
-static __always_inline void dp_flow_ask_proof(struct __sk_buff *skb, const struct dp_pkt *p,
-					      struct dp_flow_rev *r)
-{
-	__be32 seq_be;
-
-	if (!bpf_skb_load_bytes(skb, p->l4_off + offsetof(struct tcphdr, seq), &seq_be,
-				sizeof(seq_be)))
-		r->proof = dp_flow_proof(seq_be, 1);
-}
-
 /* Of an unassured flow: is there more to come than one answer? */
 static __always_inline int dp_flow_goes_on(const struct dp_pkt *p, const struct dp_local *l,
 					   __u32 state, __u32 is_later)
@@ -87,7 +76,7 @@ static __always_inline __u32 dp_flow_answer(struct __sk_buff *skb, struct dp_wor
 			dp_transit_offered(w, l->svc_idx, w->back.edge_idx, 1);
 		w->back.way = dp_return_choose(w, l->svc_idx, r->state);
 	}
-	dp_flow_ask_proof(skb, &w->pkt, r);
+	r->proof = dp_flow_proof(skb, &w->pkt, offsetof(struct tcphdr, seq), 1);
 	return w->back.way;
 }
 

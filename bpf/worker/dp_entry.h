@@ -45,7 +45,9 @@ static __always_inline void *dp_entry_find(const void *key, const enum dp_young_
 {
 	void *entry = dp_entry_assured(key, kind);
 	int may_have_left;
+	__u32 ignored;
 
+	ret_is_assured = ret_is_assured ?: &ignored;
 	*ret_is_assured = !!entry;
 	if (entry)
 		return entry;
@@ -61,17 +63,13 @@ static __always_inline void *dp_entry_find(const void *key, const enum dp_young_
 static __always_inline struct dp_flow_fwd *dp_fwd_find(const struct dp_flow_fwd_key *key,
 						       __u32 *ret_is_assured)
 {
-	__u32 ignored;
-
-	return dp_entry_find(key, DP_YOUNG_FWD, ret_is_assured ?: &ignored);
+	return dp_entry_find(key, DP_YOUNG_FWD, ret_is_assured);
 }
 
 static __always_inline struct dp_flow_rev *dp_rev_find(const struct dp_flow_rev_key *key,
 						       __u32 *ret_is_assured)
 {
-	__u32 ignored;
-
-	return dp_entry_find(key, DP_YOUNG_REV, ret_is_assured ?: &ignored);
+	return dp_entry_find(key, DP_YOUNG_REV, ret_is_assured);
 }
 
 static __always_inline void dp_back_set(struct dp_work *w, const struct dp_flow_rev *r)

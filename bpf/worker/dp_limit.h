@@ -103,14 +103,6 @@ static __always_inline int dp_limit_covers(const struct dp_flow_rev_key *key, __
 	       (!(state & DP_FLOW_FIN_OUT) || (state & DP_FLOW_READING));
 }
 
-/* The flow has just got its place. Another CPU may have ended the flow before that, and found no place to return. */
-static __always_inline enum dp_limit_answer dp_limit_verify(const struct dp_work *w)
-{
-	if (!dp_limit_covers(&w->rev_key, dp_state_change(dp_rev_find(&w->rev_key, 0), 0, 0)))
-		dp_limit_release(w);
-	return DP_HAS_ROOM;
-}
-
 /* Gives the flow dp_work.rev_key a place. A flow that `is_open` already gets one even above the limits. */
 /* Work: reads rev_key; changes count_key. */
 __noinline enum dp_limit_answer dp_limit_take(__u32 slot, __u32 is_open)
@@ -135,10 +127,15 @@ __noinline enum dp_limit_answer dp_limit_take(__u32 slot, __u32 is_open)
 	if (!is_open && count > (int)l->max_client_conns) {
 		answer = DP_CLIENT_FULL;
 	} else if ((count = dp_limit_count(place.token, 0, 1)) > 0) {
-		if (!is_open && l->max_conns && (__u32)count > l->max_conns)
+		if (!is_open && l->max_conns && (__u32)count > l->max_conns) {
 			answer = DP_BACKEND_FULL;
-		else if (!bpf_map_update_elem(&dp_places, &w->rev_key, &place, BPF_NOEXIST))
-			return dp_limit_verify(w);
+		} else if (!bpf_map_update_elem(&dp_places, &w->rev_key, &place, BPF_NOEXIST)) {
+			/* Another CPU may have just ended the flow, and found no place to return. */
+			if (!dp_limit_covers(&w->rev_key,
+					     dp_state_change(dp_rev_find(&w->rev_key, 0), 0, 0)))
+				dp_limit_release(w);
+			return DP_HAS_ROOM;
+		}
 		dp_limit_count(place.token, 0, -1);
 	}
 	if (place.has_client)

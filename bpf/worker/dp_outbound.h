@@ -94,8 +94,7 @@ __noinline int dp_outbound_as_service(const struct dp_local *l, __u32 shift)
 	dp_rev_key_at(&w->pkt, 1, !!l->ifindex, &w->rev_key);
 	dp_outbound_fill(w, l, DP_FLOW_ANSWERED | DP_FLOW_CLAIMED);
 	/* A note would lead the replies to the worker that had the port before. */
-	dp_fwd_key_back(w);
-	f = dp_fwd_find(&w->fwd_key, 0);
+	f = dp_fwd_find(dp_fwd_key_back(w), 0);
 	if (f && dp_flow_is_away(f))
 		dp_fwd_drop(&w->fwd_key);
 	return 1;

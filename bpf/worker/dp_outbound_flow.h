@@ -134,8 +134,7 @@ __noinline int dp_outbound_touch(__u32 is_sent, __u32 edge_idx)
 	if (!r)
 		return 0;
 	w->rev = *r;
-	dp_fwd_key_back(w);
-	f = (void *)dp_fwd_find(&w->fwd_key, 0);
+	f = (void *)dp_fwd_find(dp_fwd_key_back(w), 0);
 	if (!f || f->port >> 16 != w->rev_key.bport_be || f->origin != dp_origin_put())
 		return 0;
 	is_tcp = w->pkt.l4_proto == IPPROTO_TCP;
@@ -209,7 +208,7 @@ static __always_inline int dp_outbound_yields(struct __sk_buff *skb, const struc
 {
 	__u32 found = dp_socket_state(skb, &w->rev_key, &w->rev, 0);
 
-	return found ? found == DP_FLOW_LAPSED : !dp_rev_is_open(&w->rev, w->rev_key.l4_proto, 1);
+	return found ? found == DP_FLOW_LAPSED : !dp_rev_is_open(&w->rev, w->rev_key.l4_proto);
 }
 
 /* Tries to begin the flow of dp_work.pkt from one port of the block. Returns 1 on success.

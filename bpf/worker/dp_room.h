@@ -8,7 +8,6 @@
 #define DP_ROOM_H
 
 #include "bpf/abi/dp_room_abi.h"
-#include "bpf/lib/dp_transit.h"
 #include "bpf/lib/dp_work.h"
 
 #define DP_ACCOUNTS 16384u
