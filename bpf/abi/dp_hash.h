@@ -62,11 +62,7 @@ DP_HASH_INLINE void dp_sip_word(struct dp_sip *s, __u64 word)
 
 DP_HASH_INLINE __u64 dp_sip_final(struct dp_sip *s)
 {
-	__u64 last = s->bytes << 56;
-
-	s->v3 ^= last;
-	dp_sip_round(s);
-	s->v0 ^= last;
+	dp_sip_word(s, s->bytes << 56);
 	s->v2 ^= 0xff;
 	dp_sip_round(s);
 	dp_sip_round(s);

@@ -41,7 +41,7 @@ __noinline enum dp_reason dp_frag_edge_in(void)
 	/* Where its first fragment went. */
 	if (!f->svc_idx)
 		return dp_pick_block(f->row, &w->choice);
-	return dp_backend_usable(f->row, &w->choice) || dp_owner_is_suspect(&w->choice)
+	return dp_backend_node(f->row, &w->choice) || dp_owner_is_suspect(&w->choice)
 		       ? 0
 		       : DP_R_NO_BACKEND;
 }

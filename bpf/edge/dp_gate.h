@@ -85,25 +85,18 @@ static __always_inline void dp_addr_mask(__u8 *addr, __u32 bits)
 	}
 }
 
-static __always_inline void dp_source_key(const struct dp_pkt *p, __u32 svc_idx,
-					  const struct dp_svc *svc, struct dp_source_key *key)
-{
-	/* Without a policy, a source is one IPv4 address, or the IPv6 prefix of a household. */
-	__u32 bits = p->family == 4 ? 96 + (svc->prefix4 ?: 32) : svc->prefix6 ?: 64;
-
-	dp_addr_copy(key->addr, p->src);
-	dp_addr_mask(key->addr, bits);
-	key->svc_idx = svc_idx;
-	key->pad = 0;
-}
-
 static __always_inline int dp_gate_source(const struct dp_pkt *p, __u32 svc_idx,
 					  const struct dp_svc *svc, __u32 packets, __u32 is_dry)
 {
 	struct dp_source_key key __attribute__((aligned(8)));
 	__u64 *due, now = dp_meter_now();
+	/* Without a policy, a source is one IPv4 address, or the IPv6 prefix of a household. */
+	__u32 bits = p->family == 4 ? 96 + (svc->prefix4 ?: 32) : svc->prefix6 ?: 64;
 
-	dp_source_key(p, svc_idx, svc, &key);
+	dp_addr_copy(key.addr, p->src);
+	dp_addr_mask(key.addr, bits);
+	key.svc_idx = svc_idx;
+	key.pad = 0;
 	due = bpf_map_lookup_elem(&dp_source, &key);
 	if (!due) {
 		if (is_dry)

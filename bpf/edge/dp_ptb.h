@@ -89,11 +89,8 @@ __noinline enum dp_end dp_reply_too_big(struct __sk_buff *skb, struct dp_work *w
 
 	if (!w || dp_reply_error_make(skb, w))
 		return dropped;
-	w->wrap.node_idx = w->tunnel.from_idx;
-	w->wrap.key = DP_GRE_KEY(0, 0);
-	w->wrap.seq = 0;
-	w->wrap.l2 = DP_ETH_BYTES;
-	w->wrap.segment_bytes = skb->len - DP_ETH_BYTES;
+	dp_wrap_set(w, w->tunnel.from_idx, DP_GRE_KEY(0, 0), 0, DP_ETH_BYTES,
+		    skb->len - DP_ETH_BYTES);
 	if (dp_encap(skb, w, DP_BARE))
 		return dropped;
 	return DP_OUT(DP_R_REPLY_TOO_BIG, dp_send_wrapped(skb, w));

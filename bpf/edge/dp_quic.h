@@ -101,26 +101,21 @@ static __always_inline enum dp_step dp_quic_choose(struct dp_work *w, const __u8
 	key.svc_id = svc->svc_id;
 	key.family = w->pkt.family;
 	idx = dp_quic_backend(&key);
-	if (!idx || !dp_backend_usable(idx, &w->choice))
+	if (!idx || !dp_backend_node(idx, &w->choice))
 		return DP_GO;
-	w->choice.row = 0;
-	w->choice.prev_idx = 0;
 	return DP_IS_BACKEND;
 }
 
 /* Bytes of payload to look at, 0: none of it. Super-packets over 64 KB don't say how long they are. */
 static __always_inline __u32 dp_quic_bytes(const struct dp_pkt *p)
 {
-	__u32 head = p->l4_off - p->l3_off + sizeof(struct udphdr), bytes;
+	__u32 head = p->l4_off - p->l3_off + sizeof(struct udphdr);
 
 	if (p->l4_proto != IPPROTO_UDP || p->frag)
 		return 0;
-	if (!p->l3_bytes)
+	if (!p->l3_bytes || p->l3_bytes >= head + DP_QUIC_LONG_BYTES)
 		return DP_QUIC_LONG_BYTES;
-	bytes = p->l3_bytes > head ? p->l3_bytes - head : 0;
-	if (bytes >= DP_QUIC_LONG_BYTES)
-		return DP_QUIC_LONG_BYTES;
-	return bytes >= DP_QUIC_SHORT_BYTES ? DP_QUIC_SHORT_BYTES : 0;
+	return p->l3_bytes >= head + DP_QUIC_SHORT_BYTES ? DP_QUIC_SHORT_BYTES : 0;
 }
 
 /* The id is read in place: bpf_xdp_load_bytes() costs 37 ns. */

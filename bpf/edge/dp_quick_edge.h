@@ -86,10 +86,8 @@ static __always_inline enum dp_step dp_quick_choose(struct xdp_md *ctx, const st
 		return DP_IS_PASS;
 	c->svc_idx = dp_svc_on_port(vip, p->l4_proto, p->dport_be);
 	if (DP_RARE(vip->flags & DP_VIP_SHARED) &&
-	    (!c->svc_idx || (vip->flags & DP_VIP_REMOTE) || dp_share_is_delivered(ctx, 1))) {
-		c->svc_idx = 0;
+	    (!c->svc_idx || (vip->flags & DP_VIP_REMOTE) || dp_share_is_delivered(ctx, 1)))
 		return DP_IS_PASS;
-	}
 	if (DP_RARE(!c->svc_idx))
 		return DP_GO;
 	ctl = dp_ctl_get();

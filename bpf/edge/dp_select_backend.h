@@ -24,11 +24,6 @@ static __always_inline struct dp_node *dp_backend_node(__u32 backend_idx, struct
 	return DP_RARE(!node || *(volatile __u32 *)&node->state != DP_NODE_UP) ? 0 : node;
 }
 
-static __always_inline int dp_backend_usable(__u32 backend_idx, struct dp_choice *c)
-{
-	return !!dp_backend_node(backend_idx, c);
-}
-
 /* The same for the owner of a row. */
 static __always_inline struct dp_node *dp_row_node(__u32 row, struct dp_choice *c)
 {
@@ -62,8 +57,6 @@ __noinline __u32 dp_subst_find(__u32 offset, __u32 first, __u32 rows)
 	struct dp_choice c = {};
 	__u32 suspect = ~0u;
 
-	if (!rows)
-		return ~0u;
 	for (__u32 try = 1; try <= DP_SUBST_TRIES; try++) {
 		__u32 row = offset + dp_row_subst(first, try, rows);
 

@@ -4,7 +4,7 @@
 #ifndef DP_ECN_H
 #define DP_ECN_H
 
-#include "bpf/lib/dp_work.h"
+#include "bpf/lib/dp_csum.h"
 
 #define DP_ECN_CE 3u
 
@@ -40,8 +40,7 @@ __noinline int dp_ecn_mark(struct __sk_buff *skb, __u32 outer_off, __u32 inner_o
 		return 0;
 	if (bpf_ntohs(old_be) >> 12 != 4) {
 		new_be = old_be | bpf_htons(DP_ECN_CE << 4);
-		return (int)bpf_skb_store_bytes(skb, inner_off, &new_be, sizeof(new_be),
-						BPF_F_RECOMPUTE_CSUM);
+		return dp_store(skb, inner_off, &new_be, sizeof(new_be));
 	}
 	new_be = old_be | bpf_htons(DP_ECN_CE);
 	if (bpf_l3_csum_replace(skb, inner_off + offsetof(struct iphdr, check), old_be, new_be, 2))

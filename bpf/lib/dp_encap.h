@@ -62,14 +62,6 @@ static __always_inline int dp_is_oversized(const struct __sk_buff *skb, const st
 	       (skb->ingress_ifindex != skb->ifindex || bytes > dp_path_mtu(host, node));
 }
 
-/* Asks the mesh device's hook to make a tunnel packet fit the path. */
-static __always_inline void dp_note_size(struct __sk_buff *skb, const struct dp_host *host,
-					 const struct dp_node *node, __u32 bytes)
-{
-	if (dp_is_oversized(skb, host, node, bytes))
-		skb->tc_index = DP_NOTE_OVERSIZED;
-}
-
 /* The largest IP packet that will stand on the wire: this one, or one segment of a super-packet. */
 static __always_inline __u32 dp_segment_bytes(const struct __sk_buff *skb, const struct dp_pkt *p)
 {
@@ -86,15 +78,14 @@ static __always_inline __u16 dp_ip4_csum(const struct iphdr *ip)
 }
 
 /* total: bytes of the whole packet; a super-packet's may exceed the field, each of its segments gets its own. */
-static __always_inline void dp_fill_ip4(void *ip, __u32 total, const void *from, const void *to,
-					__u32 l4_proto, __u32 tos, __u32 is_df)
+static __always_inline void dp_fill_ip4(dp_word32 *word, __u32 total, const void *from,
+					const void *to, __u32 l4_proto, __u32 tos, __u32 is_df)
 {
 	/* Whole words, summed up in registers: reading back what was stored in smaller parts stalls the processor. */
 	__be32 first = bpf_htonl(0x45000000u | tos << 16 | (total > 0xffff ? 0xffff : total));
 	__be32 flags = is_df ? bpf_htonl(0x4000u) : 0,
 	       third = bpf_htonl(DP_OUTER_TTL << 24 | l4_proto << 16);
 	__be32 src = ((const dp_word32 *)from)[3], dst = ((const dp_word32 *)to)[3];
-	dp_word32 *word = (dp_word32 *)ip;
 
 	word[0] = first;
 	word[1] = flags;
@@ -236,6 +227,12 @@ static __always_inline long dp_make_room(struct __sk_buff *skb, const struct dp_
 	return dp_make_room_again(skb, overhead, is_outer4, w->pkt.l4_proto);
 }
 
+static __always_inline void dp_wrap_set(struct dp_work *w, __u32 node_idx, __u32 key, __u32 seq,
+					__u32 l2, __u32 segment_bytes)
+{
+	w->wrap = (struct dp_wrap){node_idx, key, seq, l2, segment_bytes};
+}
+
 /* Puts GRE around the IP packet as dp_work.wrap says, and sets the mark that lets it out of the mesh device.
  * Returns 0, or the reason to drop. After TOO_BIG the packet is unchanged. */
 /* Work: reads path, pkt, tunnel, wrap; changes bytes. */
@@ -257,7 +254,8 @@ __noinline enum dp_reason dp_encap(struct __sk_buff *skb, struct dp_work *w, enu
 		return DP_R_TOO_BIG;
 	if (!w->wrap.seq || w->wrap.key != DP_GRE_KEY_PING) {
 		dp_mark(&node->has_sent);
-		dp_note_size(skb, host, node, w->wrap.segment_bytes + overhead);
+		if (dp_is_oversized(skb, host, node, w->wrap.segment_bytes + overhead))
+			skb->tc_index = DP_NOTE_OVERSIZED; /* the mesh device's hook makes it fit */
 		if (was != DP_WRAPPED)
 			dp_transit_sent(w->wrap.node_idx, w->wrap.key, w->wrap.segment_bytes);
 	}
@@ -290,6 +288,13 @@ static __always_inline int dp_send_mesh(const struct dp_host *host)
 	if (dp_mesh_l2)
 		return bpf_redirect_neigh(host->mesh_ifindex, 0, 0, 0);
 	return bpf_redirect(host->mesh_ifindex, 0);
+}
+
+/* The same for a packet that dp_encap() has not marked. */
+static __always_inline int dp_send_marked(struct __sk_buff *skb, const struct dp_host *host)
+{
+	skb->mark = host->gre_mark;
+	return dp_send_mesh(host);
 }
 
 #define DP_ADJ_ROOM_DECAP_GRE (1ULL << 9) /* BPF_F_ADJ_ROOM_DECAP_L4_GRE */

@@ -109,7 +109,7 @@ static __always_inline int dp_is_shared(const void *addr)
 
 static __always_inline int dp_is_own_share(const struct dp_vip *vip)
 {
-	return (vip->flags & (DP_VIP_SHARED | DP_VIP_REMOTE)) == DP_VIP_SHARED;
+	return vip && (vip->flags & (DP_VIP_SHARED | DP_VIP_REMOTE)) == DP_VIP_SHARED;
 }
 
 static __always_inline int dp_is_mesh_addr(const struct dp_host *host, const void *addr)

@@ -292,23 +292,21 @@ static __always_inline enum dp_reason dp_parse_l4(void *data, void *end, struct 
 	struct udphdr *udp;
 	__u8 *tcp;
 
-	if (p->frag == DP_FRAG_LATER ||
-	    (p->l4_proto != IPPROTO_TCP && p->l4_proto != IPPROTO_UDP && !dp_is_icmp(p)))
+	if (p->frag == DP_FRAG_LATER || (!dp_is_tcp_udp(p) && !dp_is_icmp(p)))
 		return 0;
 	if (off > DP_OFF_MAX)
 		return DP_R_BAD_EXT_HEADER;
 	udp = data + off; /* TCP and UDP begin with the ports; ICMP's header is as long as UDP's */
 	if ((void *)(udp + 1) > end)
 		return DP_R_BAD_PACKET;
+	p->l4_bytes = sizeof(*udp);
 	if (dp_is_icmp(p)) {
 		p->icmp_type = ((__u8 *)udp)[0];
 		p->icmp_code = ((__u8 *)udp)[1];
-		p->l4_bytes = sizeof(*udp);
 		return 0;
 	}
 	p->sport_be = udp->source;
 	p->dport_be = udp->dest;
-	p->l4_bytes = sizeof(*udp);
 	if (p->l4_proto == IPPROTO_UDP)
 		return 0;
 	tcp = (__u8 *)udp;

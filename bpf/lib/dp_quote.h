@@ -135,10 +135,7 @@ static __always_inline int dp_embed_nat(struct __sk_buff *skb, const struct dp_w
 
 	if (dp_nat_l3(skb, e, !n->is_src, n->addr, addr_diff))
 		return -1;
-	diff = n->is_src ? dp_csum_word(e->sport_be, n->sport_be) +
-				   dp_csum_word(e->dport_be, n->dport_be)
-			 : dp_csum_word(e->dport_be, n->sport_be) +
-				   dp_csum_word(e->sport_be, n->dport_be);
+	diff = dp_csum_word(e->sport_be, n->sport_be) + dp_csum_word(e->dport_be, n->dport_be);
 	/* An IPv4 header's own checksum balances its new address. */
 	*ret_icmp += diff + (e->family == 6 ? addr_diff : 0);
 	diff += addr_diff;

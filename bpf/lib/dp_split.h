@@ -43,7 +43,6 @@ static long dp_split_step(__u32 round, struct dp_split *s)
 	__u32 frag = bpf_ntohs(s->ip.frag_off);
 	struct __sk_buff *skb = s->skb;
 
-	(void)round;
 	if (left <= s->mtu)
 		return 1;
 	if (bytes > DP_SPLIT_BYTES_MAX)

@@ -235,6 +235,11 @@ static __always_inline struct dp_node *dp_node_get(__u32 node_idx)
 	return node_idx ? bpf_map_lookup_elem(&dp_node, &node_idx) : 0;
 }
 
+static __always_inline int dp_node_is_up(const struct dp_node *node)
+{
+	return node && *(const volatile __u32 *)&node->state == DP_NODE_UP;
+}
+
 /* Stores only once until edged clears the mark, so that all CPUs keep the entry in their caches. */
 static __always_inline void dp_mark(__u8 *mark)
 {

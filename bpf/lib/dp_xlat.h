@@ -221,8 +221,7 @@ static __always_inline enum dp_step dp_xlat_send(struct __sk_buff *skb, const st
 	dp_mark(&node->has_sent);
 	dp_lanes_mark(&peer->tunnel.tried,
 		      DP_LANE_OF_TOKEN(wrap->key) | DP_LANE_OF_SIZE(wrap->segment_bytes));
-	skb->mark = host->gre_mark;
-	return DP_STOP(reason, dp_send_mesh(host));
+	return DP_STOP(reason, dp_send_marked(skb, host));
 }
 
 /* Sends a request or reply as dp_work.wrap says, in either format. After TOO_BIG, the packet is unchanged. */
@@ -264,8 +263,7 @@ __noinline enum dp_step dp_xlat_offer(struct __sk_buff *skb, struct dp_work *w, 
 	h.dst.head_be = dp_xlat_head(dp_xlat_tag(node->addr), flags);
 	if (dp_xlat_put(skb, dp_mesh_l2, &h, dp_sum16(w->pkt.src, 1) + dp_sum16(w->pkt.dst, 1)))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	skb->mark = host->gre_mark;
-	return DP_STOP(DP_R_PING_SENT, dp_send_mesh(host));
+	return DP_STOP(DP_R_PING_SENT, dp_send_marked(skb, host));
 }
 
 #endif

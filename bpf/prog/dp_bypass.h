@@ -9,7 +9,6 @@
 #ifndef DP_BYPASS_H
 #define DP_BYPASS_H
 
-#include "bpf/prog/dp_mesh_relay.h"
 #include "bpf/prog/dp_parts.h"
 #include "bpf/worker/dp_relay.h"
 
@@ -162,7 +161,7 @@ __noinline enum dp_step dp_bypass_in(struct __sk_buff *skb)
 		return dp_bypass_leg(skb, far_idx, *from_idx,
 				     (word & ~DP_BYPASS_NUM) | DP_BYPASS_SECOND_LEG)
 			       ? refused
-			       : dp_stop(dp_mesh_relay_send(skb, host));
+			       : DP_STOP(DP_R_MESH_RELAYED, dp_send_marked(skb, host));
 	if (!dp_bypass_admits(far_idx) ||
 	    dp_bypass_rewrite(skb, far_idx, 0, dp_bypass_gre_word(word), DP_OUTER_TTL))
 		return refused;

@@ -57,7 +57,7 @@ __noinline int dp_hairpin_take(struct __sk_buff *skb, __u32 l2)
 	if (!w || !dp_skb_is_ip(skb) || dp_parse_skb(skb, w, l2, skb->protocol))
 		return TC_ACT_UNSPEC;
 	vip = dp_vip_find(w->pkt.dst);
-	if (!vip || !dp_is_own_share(vip) || dp_is_from_vip(&w->pkt) ||
+	if (!dp_is_own_share(vip) || dp_is_from_vip(&w->pkt) ||
 	    !dp_share_has_service(skb, w, vip, 0))
 		return TC_ACT_UNSPEC;
 	if (skb->ingress_ifindex ? l2 && dp_share_is_delivered(skb, 0)

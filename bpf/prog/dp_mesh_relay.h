@@ -26,13 +26,6 @@ static __always_inline int dp_is_relay_of(const __u32 *from_idx, const __u32 *to
 	       dp_has_no_endpoint(from_idx);
 }
 
-static __always_inline enum dp_end dp_mesh_relay_send(struct __sk_buff *skb,
-						      const struct dp_host *host)
-{
-	skb->mark = host->gre_mark;
-	return DP_OUT(DP_R_MESH_RELAYED, dp_send_mesh(host));
-}
-
 /* dp_work.pkt came through the mesh device, and is not for this node's mesh address. */
 /* Work: reads pkt. */
 __noinline enum dp_end dp_mesh_relay(struct __sk_buff *skb)
@@ -42,7 +35,7 @@ __noinline enum dp_end dp_mesh_relay(struct __sk_buff *skb)
 
 	if (!host || !w || !dp_is_relay_of(dp_known_get(w->pkt.src), dp_known_get(w->pkt.dst)))
 		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
-	return dp_mesh_relay_send(skb, host);
+	return DP_OUT(DP_R_MESH_RELAYED, dp_send_marked(skb, host));
 }
 
 #endif

@@ -163,8 +163,7 @@ __noinline enum dp_end dp_ping_in(struct __sk_buff *skb, struct dp_work *w)
 		return DP_OUT(rc, TC_ACT_SHOT);
 	if (form != DP_PING_SIZE && form != DP_PING_BYPASS)
 		marks->heard = 0;
-	skb->mark = host->gre_mark;
-	return DP_OUT(DP_R_PING_ANSWERED, dp_send_mesh(host));
+	return DP_OUT(DP_R_PING_ANSWERED, dp_send_marked(skb, host));
 }
 
 /* Sends the ping that dp_work.wrap describes on the site interface, whatever the lease says. */
@@ -209,11 +208,8 @@ __noinline enum dp_step dp_ping_out(struct __sk_buff *skb)
 		return form != DP_PING_TUNNEL ? DP_STOP(DP_R_PING_STRAY, TC_ACT_SHOT) : DP_GO;
 	if (form == DP_PING_XLAT || form == DP_PING_XLAT_AGREED)
 		return dp_xlat_offer(skb, w, *node_idx, form == DP_PING_XLAT_AGREED);
-	w->wrap = (struct dp_wrap){.node_idx = *node_idx,
-				   .key = DP_GRE_KEY_PING,
-				   .seq = DP_GRE_SEQ_UNMERGED,
-				   .l2 = dp_mesh_l2,
-				   .segment_bytes = w->pkt.l3_bytes};
+	dp_wrap_set(w, *node_idx, DP_GRE_KEY_PING, DP_GRE_SEQ_UNMERGED, dp_mesh_l2,
+		    w->pkt.l3_bytes);
 	if (form == DP_PING_SITE)
 		return dp_ping_out_site(skb, w);
 	relay_idx = form == DP_PING_SIZE ? dp_bypass_relay(*node_idx) : 0;

@@ -120,8 +120,9 @@ static __always_inline enum dp_end dp_mesh_inner(struct __sk_buff *skb, struct d
 	if (dp_is_tunnel_ping(skb, w))
 		return dp_ping_in(skb, w);
 	dp_transit_heard(w->tunnel.from_idx, w->tunnel.key, dp_segment_bytes(skb, &w->pkt));
-	if (dp_is_probe(w))
-		return dp_probe_in(skb, w);
+	if (dp_is_probe(w)) /* an answer names no port */
+		return w->tunnel.seq == DP_PROBE_WORD(0) ? dp_probe_answered(skb, w)
+							 : dp_probe_deliver(skb, w);
 	if (DP_GRE_KEY_FLAGS(w->tunnel.key) & DP_GRE_F_REPLY)
 		return dp_mesh_to_client(skb);
 	return dp_mesh_to_backend(w);

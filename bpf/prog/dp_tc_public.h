@@ -35,18 +35,9 @@ static __always_inline enum dp_step dp_verdict_take(const struct dp_verdict *v, 
 		c->prev_idx = v->seq;
 		return DP_IS_ROW;
 	case DP_VERDICT_BACKEND:
-		return dp_backend_usable(v->row, c) || dp_owner_is_suspect(c) ? DP_IS_BACKEND
-									      : DP_GO;
+		return dp_backend_node(v->row, c) || dp_owner_is_suspect(c) ? DP_IS_BACKEND : DP_GO;
 	}
 	return DP_GO;
-}
-
-/* The same of what XDP left. */
-static __always_inline enum dp_step dp_verdict_get(struct __sk_buff *skb, struct dp_choice *c)
-{
-	struct dp_verdict *v = (void *)(long)skb->data_meta;
-
-	return (void *)(v + 1) > (void *)(long)skb->data ? DP_GO : dp_verdict_take(v, c);
 }
 
 static __always_inline enum dp_end dp_pub_local(struct dp_work *w)
@@ -152,7 +143,10 @@ static __always_inline enum dp_end dp_pub_in_run(struct __sk_buff *skb)
 		return dp_end_of(neighbour);
 	if (!dp_skb_is_ip(skb) || dp_is_for_no_vip(skb))
 		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
-	return dp_pub_in_told(skb, dp_verdict_get(skb, &c), &c);
+	const struct dp_verdict *v = (void *)(long)skb->data_meta;
+	int has_verdict = (const void *)(v + 1) <= (void *)(long)skb->data;
+
+	return dp_pub_in_told(skb, has_verdict ? dp_verdict_take(v, &c) : DP_GO, &c);
 }
 
 SEC("tc")

@@ -184,7 +184,7 @@ static __always_inline void dp_trace_flows(struct dp_trace *t, const struct dp_p
 	struct dp_flow_fwd_key key __attribute__((aligned(8)));
 	struct dp_local *l = 0;
 	struct dp_flow_fwd *f;
-	__u32 is_assured;
+	__u32 is_assured, use_count = 0;
 
 	dp_fwd_key(p, &key);
 	t->steps |= DP_TRACE_FLOWS;
@@ -200,14 +200,12 @@ static __always_inline void dp_trace_flows(struct dp_trace *t, const struct dp_p
 		t->flow_cport = bpf_ntohs(f->cport_be);
 		if (!dp_flow_is_away(f))
 			l = dp_local_get(f->slot);
-		if (l && l->use_count != f->use_count)
-			l = 0;
+		use_count = f->use_count;
 	} else if (t->backend_idx && (t->node_flags & DP_NODE_SELF)) {
 		l = dp_local_get(DP_TOKEN_SLOT(DP_BE_TOKEN(t->backend_word)));
-		if (l && l->use_count != DP_TOKEN_USE(DP_BE_TOKEN(t->backend_word)))
-			l = 0;
+		use_count = DP_TOKEN_USE(DP_BE_TOKEN(t->backend_word));
 	}
-	if (!l)
+	if (!dp_slot_is(l, use_count))
 		return;
 	t->steps |= DP_TRACE_LOCAL;
 	dp_addr_copy(t->local_addr, l->addr);

@@ -24,7 +24,7 @@ static __always_inline __u32 dp_fabric_ifindex(struct xdp_md *ctx, const struct 
 	return ifindex;
 }
 
-/* Is the outer header one that we would have written, for this machine? Then dp_work.tunnel, but for the sender. */
+/* Is the outer header one that we would have written, for this machine? Then dp_work.tunnel has its GRE header. */
 static __always_inline int dp_fabric_outer(struct xdp_md *ctx, struct dp_work *w,
 					   const struct dp_host *host, const __u32 family,
 					   void *from)
@@ -40,12 +40,11 @@ static __always_inline int dp_fabric_outer(struct xdp_md *ctx, struct dp_work *w
 	    !dp_addr_same(outer.dst, family == 4 ? host->mesh_addr4 : host->mesh_addr6))
 		return 0;
 	dp_addr_copy(from, outer.src);
-	w->tunnel.outer_family = family;
 	return at->flags_be == bpf_htons(DP_GRE_FLAG_KEY) &&
 	       dp_gre_read(at, outer.l4_off, &w->tunnel);
 }
 
-/* 1 with dp_work.tunnel and dp_work.pkt (the inner packet) filled in; 0: nothing for us, TC decides. */
+/* 1 with the sender and the GRE header in dp_work.tunnel, and the inner packet in dp_work.pkt; 0: nothing for us, TC decides. */
 static __always_inline int dp_fabric_read(struct xdp_md *ctx, struct dp_work *w,
 					  const struct dp_host *host)
 {
@@ -61,7 +60,6 @@ static __always_inline int dp_fabric_read(struct xdp_md *ctx, struct dp_work *w,
 					  (void *)(long)ctx->data, (void *)(long)ctx->data_end)))
 		return 0;
 	w->tunnel.from_idx = *node_idx;
-	w->tunnel.edge_idx = *node_idx;
 	if (dp_parse((void *)(long)ctx->data, (void *)(long)ctx->data_end, w->tunnel.inner_off,
 		     (__be16)w->tunnel.inner_proto_be, &w->pkt))
 		return 0;
@@ -72,10 +70,11 @@ static __always_inline int dp_fabric_read(struct xdp_md *ctx, struct dp_work *w,
 
 /* Takes the tunnel off: the Ethernet header moves to the inner packet. -1: no room, as it cannot be. */
 static __always_inline int dp_fabric_strip(struct xdp_md *ctx, const struct dp_work *w,
-					   const struct ethhdr *eth)
+					   struct ethhdr *eth)
 {
 	void *data, *end;
 
+	eth->h_proto = (__be16)w->tunnel.inner_proto_be;
 	if (bpf_xdp_adjust_head(ctx, (int)w->tunnel.inner_off - (int)DP_ETH_BYTES))
 		return -1;
 	data = (void *)(long)ctx->data;
@@ -99,7 +98,6 @@ __noinline enum dp_step dp_fabric_in(struct xdp_md *ctx, struct dp_work *w)
 	v->key = w->tunnel.key;
 	v->from_idx = w->tunnel.from_idx;
 	__builtin_memcpy(&eth, (void *)(long)ctx->data, sizeof(eth));
-	eth.h_proto = (__be16)w->tunnel.inner_proto_be;
 	if (dp_fabric_strip(ctx, w, &eth))
 		return DP_STOP(DP_R_ENCAP_FAILED, XDP_DROP);
 	return DP_STOP(DP_R_FABRIC_IN, XDP_PASS);
@@ -129,7 +127,6 @@ __noinline enum dp_step dp_fabric_reply(struct xdp_md *ctx, struct dp_work *w)
 		return DP_GO;
 	__builtin_memcpy(eth.h_dest, fib.dmac, sizeof(eth.h_dest));
 	__builtin_memcpy(eth.h_source, fib.smac, sizeof(eth.h_source));
-	eth.h_proto = (__be16)w->tunnel.inner_proto_be;
 	if (dp_fabric_strip(ctx, w, &eth))
 		return DP_STOP(DP_R_ENCAP_FAILED, XDP_DROP);
 	dp_stat_reply_from(dp_transit_get(), w->tunnel.from_idx, w->tunnel.key, 1);

@@ -122,7 +122,7 @@ __noinline enum dp_step dp_xlat_in(struct __sk_buff *skb, struct dp_work *w)
 		__u32 to_idx = dp_xlat_node(h.dst.head_be);
 
 		return dp_is_relay_of(&from_idx, &to_idx)
-			       ? dp_stop(dp_mesh_relay_send(skb, host))
+			       ? DP_STOP(DP_R_MESH_RELAYED, dp_send_marked(skb, host))
 			       : DP_STOP(DP_R_TRANSLATED_BAD, TC_ACT_SHOT);
 	}
 	flags = dp_xlat_bits(h.dst.head_be);

@@ -93,15 +93,15 @@ static __always_inline enum dp_end dp_deliver_host(struct __sk_buff *skb, struct
 
 /* Returns 0 on success. */
 static __always_inline int dp_deliver_rewrite(struct __sk_buff *skb, struct dp_work *w,
-					      const struct dp_host *host)
+					      const struct dp_host *host, const void *addr)
 {
 	__u32 overhead = w->path.mss_overhead;
 
 	if (dp_is_icmp(&w->pkt) && !w->pkt.frag) { /* it quotes a reply */
-		dp_nat_set(w, DP_DESTINATION, w->nat.addr, w->hop.bport_be, w->hop.cport_be);
+		dp_nat_set(w, DP_DESTINATION, addr, w->hop.bport_be, w->hop.cport_be);
 		return dp_icmp_nat(skb, w);
 	}
-	dp_nat_set(w, DP_DESTINATION, w->nat.addr, w->hop.cport_be, w->hop.bport_be);
+	dp_nat_set(w, DP_DESTINATION, addr, w->hop.cport_be, w->hop.bport_be);
 	if (dp_nat(skb, w))
 		return -1;
 	/* Without a tunnel they leave by the uplink, which may take less than a container's own interface. */
@@ -118,7 +118,7 @@ static __always_inline enum dp_end dp_deliver_origin(struct __sk_buff *skb, stru
 {
 	struct bpf_fib_lookup *fib = &w->route.fib;
 
-	if (!dp_origin_get(w) || dp_deliver_rewrite(skb, w, host))
+	if (!dp_origin_get(w) || dp_deliver_rewrite(skb, w, host, w->nat.addr))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_tag_for(skb, l);
 	if (!l->ifindex)
@@ -146,8 +146,7 @@ __noinline enum dp_end dp_deliver(struct __sk_buff *skb, struct dp_work *w)
 		return DP_OUT(DP_R_FAMILY_MISMATCH, TC_ACT_SHOT);
 	if (dp_addr_same(dp_request_of(w)->src, l->addr) && dp_alias_put(skb, w, 0))
 		return DP_OUT(DP_R_FLOW_PORT_CLASH, TC_ACT_SHOT);
-	dp_addr_copy(w->nat.addr, l->addr);
-	if (dp_deliver_rewrite(skb, w, host))
+	if (dp_deliver_rewrite(skb, w, host, l->addr))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	if (w->pkt.frag != DP_FRAG_LATER)
 		dp_outcome_request(&w->pkt, w->hop.slot, w->hop.cport_be, w->hop.bport_be);

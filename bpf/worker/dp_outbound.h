@@ -159,13 +159,6 @@ static __always_inline enum dp_step dp_outbound_error(struct __sk_buff *skb, str
 	return dp_icmp_to_vip(skb, w);
 }
 
-static __always_inline int dp_node_is_up(__u32 node_idx)
-{
-	struct dp_node *node = dp_node_get(node_idx);
-
-	return node && *(volatile __u32 *)&node->state == DP_NODE_UP;
-}
-
 /* Continues the flow r, if it can still be used. s is NULL unless the sender was looked up. */
 static __always_inline int dp_outbound_continue(struct dp_work *w, const struct dp_flow_rev *r,
 						const struct dp_sender *s)
@@ -175,7 +168,8 @@ static __always_inline int dp_outbound_continue(struct dp_work *w, const struct 
 	dp_back_set(w, r);
 	if (s && s->edge_idx && dp_addr_same(s->vip, r->vip))
 		w->back.edge_idx = s->edge_idx;
-	else if (!dp_is_midstream(&w->pkt) && s && s->edge_idx && !dp_node_is_up(r->edge_idx))
+	else if (!dp_is_midstream(&w->pkt) && s && s->edge_idx &&
+		 !dp_node_is_up(dp_node_get(r->edge_idx)))
 		return 0; /* another address works */
 	return dp_slot_serves(l, r->use_count) &&
 	       dp_block_has(l, r->vip, w->pkt.l4_proto, r->vport_be) &&
@@ -189,7 +183,6 @@ __noinline enum dp_step dp_outbound_find(struct __sk_buff *skb)
 	struct dp_work *w = dp_work_get();
 	struct dp_sender *s = 0;
 	struct dp_flow_rev *r;
-	struct dp_vip *own;
 	enum dp_reason rc;
 
 	if (!w || w->pkt.frag == DP_FRAG_LATER)
@@ -199,7 +192,7 @@ __noinline enum dp_step dp_outbound_find(struct __sk_buff *skb)
 	dp_outbound_key(&w->rev_key, &w->pkt, 1);
 	r = dp_rev_find(&w->rev_key, 0);
 	/* A connection's last packets have no socket. Any other packet may come from another program that has the port now. */
-	if (!r || !dp_is_midstream(&w->pkt) || !dp_node_is_up(r->edge_idx))
+	if (!r || !dp_is_midstream(&w->pkt) || !dp_node_is_up(dp_node_get(r->edge_idx)))
 		s = dp_sender_find(skb, w);
 	if (r && (s || dp_is_midstream(&w->pkt)) && dp_outbound_continue(w, r, s))
 		return DP_GO;
@@ -211,8 +204,7 @@ __noinline enum dp_step dp_outbound_find(struct __sk_buff *skb)
 		dp_outbound_forget(w);
 	if (!s || dp_outbound_is_exempt(skb))
 		return DP_IS_PASS;
-	own = dp_addr_same(w->pkt.src, s->vip) ? dp_vip_find(s->vip) : 0;
-	if (own && dp_is_own_share(own))
+	if (dp_addr_same(w->pkt.src, s->vip) && dp_is_own_share(dp_vip_find(s->vip)))
 		return DP_IS_PASS;
 	if (s->is_refused && w->path.l2 && !w->pkt.frag && dp_is_tcp_udp(&w->pkt))
 		return DP_IS_ORPHAN;

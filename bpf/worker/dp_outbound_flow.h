@@ -39,29 +39,22 @@ static __always_inline struct dp_alias_key dp_origin_key(__u32 origin)
 	return (struct dp_alias_key){.cport_be = origin >> 16, .bport_be = (__u16)origin};
 }
 
-static __always_inline __u32 dp_origin_of(const void *addr, __u32 family)
-{
-	const dp_word32 *word = addr;
-	__u32 hash = 0;
-
-	for (int i = 0; i < 4; i++)
-		hash = ((hash ^ hash >> 15) + word[i]) * 0x9e3779b1u;
-	return family == 4 ? word[3] : hash;
-}
-
 /* Returns the origin of dp_work.rev_key. */
 /* Work: reads pkt, rev_key; changes alias. */
 __noinline __u32 dp_origin_put(void)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_alias_key key;
-	__u32 origin;
+	const dp_word32 *word;
+	__u32 origin = 0;
 
 	if (!w)
 		return 0;
-	origin = dp_origin_of(w->rev_key.local, w->pkt.family);
+	word = (const void *)w->rev_key.local;
 	if (w->pkt.family == 4)
-		return origin;
+		return word[3];
+	for (int i = 0; i < 4; i++)
+		origin = ((origin ^ origin >> 15) + word[i]) * 0x9e3779b1u;
 	key = dp_origin_key(origin);
 	dp_addr_copy(w->alias.addr, w->rev_key.local);
 	if (!bpf_map_lookup_elem(&dp_alias, &key))

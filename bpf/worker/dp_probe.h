@@ -55,20 +55,19 @@ static __always_inline struct dp_probe *dp_probe_find(const void *vip, __be16 vp
 	return p && p->node_idx && p->vport_be == vport_be && dp_addr_same(p->vip, vip) ? p : 0;
 }
 
-/* Sends dp_work.pkt to the node dp_work.wrap.node_idx. */
+/* Sends dp_work.pkt to that node. */
 static __always_inline enum dp_end dp_probe_tunnel(struct __sk_buff *skb, struct dp_work *w,
-						   __u32 token, __u32 bport, __u32 reason)
+						   __u32 node_idx, __u32 token, __u32 bport,
+						   __u32 reason)
 {
-	struct dp_node *node = dp_node_get(w->wrap.node_idx);
+	struct dp_node *node = dp_node_get(node_idx);
 	struct dp_host *host = dp_host_get();
 	enum dp_reason rc;
 
 	if (!host || !node)
 		return DP_OUT(DP_R_NODE_NO_ADDR, TC_ACT_SHOT);
-	w->wrap.key = DP_GRE_KEY(DP_GRE_F_REPLY, token);
-	w->wrap.seq = DP_PROBE_WORD(bport);
-	w->wrap.l2 = w->path.l2;
-	w->wrap.segment_bytes = dp_segment_bytes(skb, &w->pkt);
+	dp_wrap_set(w, node_idx, DP_GRE_KEY(DP_GRE_F_REPLY, token), DP_PROBE_WORD(bport),
+		    w->path.l2, dp_segment_bytes(skb, &w->pkt));
 	if (dp_clamp_syn(skb, &w->pkt, dp_padded_mtu(host, node), dp_overhead(host, node->addr, 1)))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	rc = dp_encap(skb, w, DP_BARE);
@@ -89,8 +88,8 @@ __noinline enum dp_step dp_probe_send(struct __sk_buff *skb, struct dp_work *w)
 	/* The port may lie in an outbound block, which expects no packet from a node. */
 	if (!p || dp_svc_at(w->pkt.dst, w->pkt.l4_proto, w->pkt.dport_be))
 		return DP_IS_PASS;
-	w->wrap.node_idx = p->node_idx;
-	return dp_stop(dp_probe_tunnel(skb, w, p->token, bpf_ntohs(p->bport_be), DP_R_FORWARDED));
+	return dp_stop(dp_probe_tunnel(skb, w, p->node_idx, p->token, bpf_ntohs(p->bport_be),
+				       DP_R_FORWARDED));
 }
 
 /* Hands a tunnelled answer to edged's socket, if it comes from the backend that was asked. */
@@ -121,15 +120,14 @@ static __always_inline int dp_prober_same(const struct dp_prober *a, const struc
 __noinline int dp_probe_claim(struct dp_work *w)
 {
 	struct dp_prober now __attribute__((aligned(8))) = {};
-	struct dp_alias_key key __attribute__((aligned(8))) = {};
+	struct dp_alias_key key __attribute__((aligned(8)));
 	struct dp_vip *vip = w ? dp_vip_find(w->pkt.dst) : 0;
 	__be16 free_be = 0;
 
 	if (!w || !vip)
 		return 0;
-	dp_addr_copy(key.vip, w->pkt.dst);
+	dp_alias_key_of(&w->pkt, 0, 0, &key);
 	key.bport_be = w->hop.bport_be;
-	key.l4_proto = w->pkt.l4_proto;
 	dp_addr_copy(now.addr, w->pkt.src);
 	now.port_be = w->pkt.sport_be;
 	now.vport_be = w->pkt.dport_be;
@@ -172,8 +170,7 @@ __noinline enum dp_end dp_probe_deliver(struct __sk_buff *skb, struct dp_work *w
 	    dp_nat_and_update(skb, w, DP_SOURCE, w->pkt.dst, w->hop.cport_be, w->pkt.dport_be))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	w->path.mss_overhead = 0; /* the peer has clamped the SYN for the tunnel */
-	dp_addr_copy(w->nat.addr, l->addr);
-	if (dp_deliver_rewrite(skb, w, host))
+	if (dp_deliver_rewrite(skb, w, host, l->addr))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_tag_for(skb, l);
 	return l->ifindex ? dp_deliver_bridge(skb, w, DP_TOKEN_SLOT(w->tunnel.key), l->ifindex)
@@ -205,15 +202,7 @@ __noinline enum dp_step dp_probe_answer(struct __sk_buff *skb, struct dp_work *w
 	dp_nat_set(w, DP_DESTINATION, to->addr, w->pkt.sport_be, w->pkt.dport_be);
 	if (dp_nat(skb, w))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	w->wrap.node_idx = to->node_idx;
-	return dp_stop(dp_probe_tunnel(skb, w, to->token, 0, DP_R_REPLY_ENCAP));
-}
-
-/* A packet from the mesh for which dp_is_probe() holds. An answer names no port. */
-static __always_inline enum dp_end dp_probe_in(struct __sk_buff *skb, struct dp_work *w)
-{
-	return w->tunnel.seq == DP_PROBE_WORD(0) ? dp_probe_answered(skb, w)
-						 : dp_probe_deliver(skb, w);
+	return dp_stop(dp_probe_tunnel(skb, w, to->node_idx, to->token, 0, DP_R_REPLY_ENCAP));
 }
 
 #endif

@@ -91,9 +91,7 @@ static __always_inline struct dp_node *dp_node_other(__u32 node_idx)
 /* Can a flow begin on that other node? */
 static __always_inline int dp_hop_is_open(__u32 node_idx)
 {
-	struct dp_node *node = dp_node_other(node_idx);
-
-	return node && *(volatile __u32 *)&node->state == DP_NODE_UP;
+	return dp_node_is_up(dp_node_other(node_idx));
 }
 
 /* Can this packet's flow be on that other node? */
@@ -101,7 +99,7 @@ static __always_inline int dp_hop_fits(const struct dp_work *w, const struct dp_
 {
 	/* A new connection does not wait for a suspect node. */
 	if (w->pkt.l4_proto == IPPROTO_TCP && !dp_is_midstream(&w->pkt))
-		return *(volatile __u32 *)&node->state == DP_NODE_UP;
+		return dp_node_is_up(node);
 	return dp_node_may_have(w, node);
 }
 
@@ -137,7 +135,7 @@ static __always_inline int dp_hop_may_have(const struct dp_work *w, __u32 node_i
 	struct dp_node *node = dp_node_other(node_idx);
 
 	return node && (dp_hop_fits(w, node) || dp_edge_vouches(node->node_num)) &&
-	       (*(volatile __u32 *)&node->state == DP_NODE_UP ||
+	       (dp_node_is_up(node) ||
 		(node_idx == w->tunnel.from_idx && w->tunnel.seq == node->node_num &&
 		 !dp_second_marks(w)) ||
 		dp_is_worker(w->choice.svc_idx, node_idx));

@@ -37,11 +37,9 @@ static __always_inline enum dp_end dp_reply_mesh(struct __sk_buff *skb, struct d
 	 * into an ICMP error. */
 	__u32 is_unmerged = segment_bytes > mtu && w->pkt.l4_proto == IPPROTO_UDP && !w->pkt.frag;
 
-	w->wrap.node_idx = w->back.edge_idx;
-	w->wrap.key = DP_GRE_KEY(DP_GRE_F_REPLY, dp_is_icmp(&w->pkt) ? 0 : w->back.slot);
-	w->wrap.seq = is_unmerged ? DP_GRE_SEQ_UNMERGED : 0;
-	w->wrap.l2 = w->path.l2;
-	w->wrap.segment_bytes = segment_bytes;
+	dp_wrap_set(w, w->back.edge_idx,
+		    DP_GRE_KEY(DP_GRE_F_REPLY, dp_is_icmp(&w->pkt) ? 0 : w->back.slot),
+		    is_unmerged ? DP_GRE_SEQ_UNMERGED : 0, w->path.l2, segment_bytes);
 	return dp_tunnel_send(skb, w, reason);
 }
 
@@ -166,8 +164,7 @@ static __always_inline struct dp_node *dp_reply_edge(struct dp_work *w, const st
 	struct dp_node *edge = dp_node_get(w->back.edge_idx), *other;
 	__u32 first = dp_vip_slot(w->pkt.dst);
 
-	if (w->back.edge_idx == self->node_idx ||
-	    (edge && *(volatile __u32 *)&edge->state == DP_NODE_UP))
+	if (w->back.edge_idx == self->node_idx || dp_node_is_up(edge))
 		return edge;
 	/* No other edge can send from a shared address. */
 	if (dp_is_shared(w->back.vip))
@@ -177,7 +174,7 @@ static __always_inline struct dp_node *dp_reply_edge(struct dp_work *w, const st
 		__u32 node_idx = idx ? *(volatile __u32 *)idx : 0;
 
 		other = dp_node_get(node_idx);
-		if (!other || *(volatile __u32 *)&other->state != DP_NODE_UP)
+		if (!dp_node_is_up(other))
 			continue;
 		w->back.edge_idx = node_idx;
 		return other;

@@ -55,7 +55,6 @@ static long dp_search_step(__u32 round, struct dp_search_walk *walk)
 	__u64 word = walk->workers->bit[at / 64] >> (at % 64);
 	struct dp_node *node;
 
-	(void)round;
 	if (pass >= DP_PASSES || (pass > DP_PASS_FORMER && !is_all) ||
 	    (pass == DP_PASS_SKIPPED && !s->has_skipped))
 		return 1;
@@ -71,7 +70,7 @@ static long dp_search_step(__u32 round, struct dp_search_walk *walk)
 	if (pass != DP_PASS_SKIPPED) {
 		if (dp_former_has(s->formers, node->node_num) != (pass == DP_PASS_FORMER))
 			return 0;
-		if (is_all && *(volatile __u32 *)&node->state != DP_NODE_UP) {
+		if (is_all && !dp_node_is_up(node)) {
 			s->has_skipped = 1;
 			return 0;
 		}
@@ -135,7 +134,7 @@ __noinline __u32 dp_search_formers(__u32 except_idx)
 	if (!row)
 		return 0;
 	return row->formers | dp_distant_owners(svc, w->choice.svc_idx, hash) |
-	       (dp_backend_usable(row->owner, &owner) ? 0 : row->ever) |
+	       (dp_backend_node(row->owner, &owner) ? 0 : row->ever) |
 	       dp_search_backend_bits(row->prev, except_idx) |
 	       dp_search_backend_bits(row->owner, except_idx);
 }
@@ -188,7 +187,7 @@ __noinline enum dp_step dp_search_begin(__u32 first_idx)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_flow_note *note;
-	__u32 named_idx = 0, known_idx = 0, budget_idx;
+	__u32 named_idx = 0, known_idx = 0;
 
 	if (!w)
 		return DP_GO;
@@ -205,10 +204,9 @@ __noinline enum dp_step dp_search_begin(__u32 first_idx)
 	w->search.formers = dp_search_candidates(w, named_idx, first_idx) |
 			    dp_search_node_bits(known_idx, first_idx);
 	w->search.node_idx = first_idx;
-	budget_idx = first_idx;
 	if (!first_idx && !dp_search_next())
 		return DP_GO;
-	if (!dp_hop_take(w->choice.svc_idx, budget_idx))
+	if (!dp_hop_take(w->choice.svc_idx, first_idx))
 		return dp_search_limited(w);
 	__builtin_memset(&w->fwd, 0, sizeof(w->fwd));
 	note = dp_flow_note_of(&w->fwd);

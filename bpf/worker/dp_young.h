@@ -113,11 +113,6 @@ static __always_inline int dp_young_seek(const void *key, __u32 kind)
 	return dp_young_look(key, dp_young_hash(key, kind));
 }
 
-static __always_inline int dp_young_seek_prev(const void *key, __u32 kind)
-{
-	return dp_young_move() ? dp_young_seek(key, kind | DP_YOUNG_PREV) : -1;
-}
-
 static __always_inline void *dp_older_map(__u32 kind)
 {
 	return kind == DP_YOUNG_FWD ? (void *)&dp_fwd_new : &dp_rev_new;
@@ -293,7 +288,8 @@ static __always_inline int dp_young_put(const void *key, __u32 kind, const void 
 			return -1;
 		return bpf_map_update_elem(dp_older_map(kind), key, value, flags) ? -1 : 0;
 	}
-	if (!may_replace && (dp_older_find(key, kind) || dp_young_seek_prev(key, kind) >= 0))
+	if (!may_replace && (dp_older_find(key, kind) ||
+			     (dp_young_move() && dp_young_seek(key, kind | DP_YOUNG_PREV) >= 0)))
 		return -1;
 	place = dp_young_hash(key, dp_young_move() == DP_MOVE_SHARED ? kind | DP_YOUNG_PREV : kind);
 	rc = dp_young_enter((void *)key, place, (void *)value, may_replace,
