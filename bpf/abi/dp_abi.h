@@ -112,6 +112,8 @@ DP_ASSERT_SIZE(struct dp_svc, 64);
 #define DP_SVC_FAIL_RESET 256u /* on_failure=reset: a failing backend's connections are reset */
 #define DP_SVC_REJECT 512u     /* reject=on and no backend is usable: new flows are refused */
 #define DP_SVC_DISTANT 1024u   /* dp_distant has flows of it */
+#define DP_SVC_LISTED 2048U    /* other regions get no new flows of it, and have listed theirs */
+#define DP_SVC_LEFT 4096U      /* this region gets no new flows of it, and has listed its own */
 #define DP_SVC_LOAD 32768u     /* workers count dp_pulse.requests */
 
 enum dp_hash_policy {
@@ -142,7 +144,7 @@ struct dp_row {
 };
 DP_ASSERT_SIZE(struct dp_row, 16);
 
-/* ---- dp_distant (HASH): a flow that an earlier owner in another region has listed -> dp_former_bits() of that node. Writer edged. */
+/* ---- dp_distant (HASH): a flow that an earlier owner has listed -> dp_former_bits() of that node. Writer edged. */
 #define DP_DISTANT_MAX 65536u
 struct dp_distant_key {
 	__u32 svc_idx;
@@ -667,6 +669,16 @@ enum dp_ping_form {
 #define DP_PATH_PROBE_PORT_LO 0xef00u
 #define DP_PATH_PROBE_PORTS 256u
 #define DP_IS_PATH_PROBE_PORT(port) ((__u32)(port)-DP_PATH_PROBE_PORT_LO < DP_PATH_PROBE_PORTS)
+
+/* ---- dp_copies (RINGBUF): a datagram of a search. Its payload follows this record. */
+struct dp_copy {
+	struct dp_flow_fwd_key flow;
+	__u32 from_idx,
+		to_idx; /* the distant nodes that return it and that get it next; 0 = none */
+	__u32 token, edge_num;
+	__u32 segment_bytes; /* of each payload, if GRO has merged datagrams */
+};
+DP_ASSERT_SIZE(struct dp_copy, 60);
 
 /* ---- dp_pulse and dp_signal: see dp_outcome_abi.h. */
 DP_ASSERT_SIZE(struct dp_sample, 24);

@@ -171,14 +171,19 @@ static __always_inline int dp_edge_is_orphan(const struct dp_pkt *p, const struc
 			   ((workers->flags & DP_WORKERS_DRAINED) && dp_is_ambiguous(p, svc)));
 }
 
-/* The owner in dp_work.choice is suspect. Is the packet an orphan, whose flow is first sought on the reachable nodes? */
+/* Is the packet an orphan, whose flow is first sought on the reachable and near nodes? The owner in dp_work.choice must be suspect,
+ * or be in another region while a former owner lists the flow. */
 /* Work: reads choice, pkt. */
 __noinline int dp_edge_searches_first(struct dp_work *w)
 {
 	struct dp_workers *workers = w ? dp_workers_get(w->choice.svc_idx) : 0;
 	struct dp_svc *svc = w ? dp_svc_get(w->choice.svc_idx) : 0;
 
-	return svc && workers && (workers->flags & DP_WORKERS_SEARCH_FIRST) &&
+	if (!svc || !workers)
+		return 0;
+	if (!dp_owner_is_suspect(&w->choice))
+		return (svc->flags & DP_SVC_LEFT) && !w->pkt.frag && dp_listers(w);
+	return (workers->flags & DP_WORKERS_SEARCH_FIRST) &&
 	       dp_edge_is_orphan(&w->pkt, svc, w->choice.svc_idx);
 }
 

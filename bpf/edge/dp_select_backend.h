@@ -78,9 +78,7 @@ static __always_inline int dp_row_has_past(__u32 row)
 
 static __always_inline int dp_owner_is_lossy(const struct dp_choice *c)
 {
-	struct dp_node *node = dp_node_get(DP_BE_NODE(c->backend_word));
-
-	return node && (node->flags & DP_NODE_LOSSY);
+	return dp_node_has(DP_BE_NODE(c->backend_word), DP_NODE_LOSSY);
 }
 
 /* Replaces the lossy owner in *c with a substitute, if a better one exists. The lossy one becomes the previous owner. */
@@ -162,7 +160,7 @@ static __always_inline __u32 dp_packet_hash(const struct dp_pkt *p, const struct
 				   p->dport_be, p->l4_proto);
 }
 
-/* The former owners in other regions that have this very flow. The rows no longer name them. */
+/* The former owners that have listed this very flow. The rows may no longer name them. */
 static __always_inline __u32 dp_distant_owners(const struct dp_svc *svc, __u32 svc_idx, __u32 hash)
 {
 	struct dp_distant_key key = {svc_idx, hash};
@@ -170,6 +168,18 @@ static __always_inline __u32 dp_distant_owners(const struct dp_svc *svc, __u32 s
 		DP_RARE(svc->flags & DP_SVC_DISTANT) ? bpf_map_lookup_elem(&dp_distant, &key) : 0;
 
 	return nodes ? *nodes : 0;
+}
+
+/* The same for the packet's flow. */
+/* Work: reads choice, pkt. */
+__noinline __u32 dp_listers(const struct dp_work *w)
+{
+	struct dp_svc *svc = w ? dp_svc_get(w->choice.svc_idx) : 0;
+	struct dp_self *self = dp_self_get();
+
+	if (!self || !svc || !(svc->flags & DP_SVC_DISTANT) || !dp_is_ambiguous(&w->pkt, svc))
+		return 0;
+	return dp_distant_owners(svc, w->choice.svc_idx, dp_packet_hash(&w->pkt, svc, self));
 }
 
 /* By the packet's own addresses and ports, as they stand. */

@@ -240,6 +240,13 @@ static __always_inline int dp_node_is_up(const struct dp_node *node)
 	return node && *(const volatile __u32 *)&node->state == DP_NODE_UP;
 }
 
+static __always_inline int dp_node_has(__u32 node_idx, __u32 flag)
+{
+	struct dp_node *node = dp_node_get(node_idx);
+
+	return node && (node->flags & flag);
+}
+
 /* Stores only once until edged clears the mark, so that all CPUs keep the entry in their caches. */
 static __always_inline void dp_mark(__u8 *mark)
 {

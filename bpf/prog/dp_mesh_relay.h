@@ -13,9 +13,7 @@
 
 static __always_inline int dp_has_no_endpoint(const __u32 *node_idx)
 {
-	struct dp_node *node = node_idx ? dp_node_get(*node_idx) : 0;
-
-	return node && (node->flags & DP_NODE_NO_ENDPOINT);
+	return node_idx && dp_node_has(*node_idx, DP_NODE_NO_ENDPOINT);
 }
 
 static __always_inline int dp_is_relay_of(const __u32 *from_idx, const __u32 *to_idx)

@@ -109,20 +109,6 @@ __noinline int dp_own_has_flow(void)
 	return !!dp_fwd_find(&w->fwd_key, 0);
 }
 
-/* A distant worker lists a caller's flow by its alias, which dp_pick() has not seen. */
-/* Work: reads pkt; changes choice. */
-__noinline int dp_hairpin_mark(void)
-{
-	struct dp_self *self = dp_self_get();
-	struct dp_work *w = dp_work_get();
-	struct dp_svc *svc = w ? dp_svc_get(w->choice.svc_idx) : 0;
-
-	if (self && svc && dp_is_ambiguous(&w->pkt, svc) &&
-	    dp_distant_owners(svc, w->choice.svc_idx, dp_packet_hash(&w->pkt, svc, self)))
-		w->choice.prev_idx |= DP_PREV_MORE;
-	return 0;
-}
-
 /* What leaves and is no reply (dp_work.pkt): DP_IS_PASS, or how the program ends. */
 /* Work: reads path; changes alias, bytes, choice, embed, frag, frag_key, fwd_key, hop, nat, pkt, route, tunnel, wrap. */
 __noinline enum dp_step dp_own_out(struct __sk_buff *skb, __u32 is_hairpin)
@@ -165,8 +151,9 @@ __noinline enum dp_step dp_own_out(struct __sk_buff *skb, __u32 is_hairpin)
 		dp_choose_self(&w->choice);
 	if (is_hairpin && dp_alias_put(skb, w, 1))
 		return DP_STOP(DP_R_FLOW_PORT_CLASH, TC_ACT_SHOT);
-	if (is_hairpin)
-		(void)dp_hairpin_mark();
+	/* A distant worker lists a caller's flow by its alias, which dp_pick() has not seen. */
+	if (is_hairpin && dp_listers(w))
+		w->choice.prev_idx |= DP_PREV_MORE;
 	node = dp_node_get(DP_BE_NODE(w->choice.backend_word));
 	if (!node || ((node->flags & DP_NODE_FAR) && !(host->flags & DP_HOST_EDGE)))
 		return DP_IS_PASS;

@@ -126,7 +126,9 @@ __noinline enum dp_end dp_pub_in_told(struct __sk_buff *skb, enum dp_step out,
 	} else if (rc) {
 		return DP_OUT(rc, TC_ACT_SHOT);
 	}
-	if (out == DP_IS_ROW && dp_owner_is_suspect(&w->choice) && dp_edge_searches_first(w))
+	if (out == DP_IS_ROW &&
+	    ((w->choice.prev_idx & DP_PREV_MORE) || dp_owner_is_suspect(&w->choice)) &&
+	    dp_edge_searches_first(w))
 		dp_choose_self(&w->choice);
 	node = dp_node_get(DP_BE_NODE(w->choice.backend_word));
 	if (!node)

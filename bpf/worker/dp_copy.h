@@ -4,7 +4,6 @@
 #ifndef DP_COPY_H
 #define DP_COPY_H
 
-#include "bpf/abi/dp_copy_abi.h"
 #include "bpf/worker/dp_relay.h"
 
 /* Writers TC; reader edged, in each tick. Full: the datagram continues without a copy. */
@@ -14,29 +13,28 @@ DP_RING(dp_copies, 512 << 10);
 static __always_inline int dp_copy_is_asking(const struct dp_work *w)
 {
 	struct dp_node *node = dp_node_get(w->wrap.node_idx);
-	struct dp_svc *svc = dp_svc_get(w->choice.svc_idx);
-	struct dp_self *self = dp_self_get();
 
-	return node && svc && self && (node->flags & DP_NODE_ABROAD) &&
+	return node && (node->flags & DP_NODE_ABROAD) &&
 	       !(DP_GRE_KEY_FLAGS(w->wrap.key) & (DP_GRE_F_FINAL | DP_GRE_F_TELL)) &&
-	       (node->state == DP_NODE_UP || !dp_flow_stays(w)) &&
-	       !dp_distant_owners(svc, w->choice.svc_idx, dp_packet_hash(&w->pkt, svc, self));
+	       (dp_node_is_up(node) || !dp_flow_stays(w)) &&
+	       !dp_former_has(dp_listers(w), node->node_num);
 }
 
-/* `step` is the result of dp_flow_in(). */
+/* `step` is the result of dp_flow_in(). A distant edge's client depends on other regions anyway, so it gets no copy. */
 /* Work: reads choice, part, tunnel, wrap; changes pkt. */
 __noinline int dp_copy_datagram(struct __sk_buff *skb, enum dp_step step)
 {
 	struct dp_work *w = dp_work_get();
-	struct dp_node *from = w ? dp_node_get(w->tunnel.from_idx) : 0;
 
-	if (!from || w->pkt.l4_proto != IPPROTO_UDP || w->pkt.frag)
+	if (!w || w->pkt.l4_proto != IPPROTO_UDP || w->pkt.frag ||
+	    dp_node_has(w->tunnel.edge_idx, DP_NODE_ABROAD))
 		return 0;
 	struct dp_copy *c = (void *)w->part.data;
 	const __u32 room = sizeof(w->part.data) - sizeof(*c);
 	__u32 at = w->pkt.l4_off + sizeof(struct udphdr);
 	__u32 bytes = w->pkt.l3_off + w->pkt.l3_bytes - at;
-	int is_back = (from->flags & DP_NODE_ABROAD) && (dp_second_marks(w) & DP_GRE_F_FINAL);
+	int is_back = dp_node_has(w->tunnel.from_idx, DP_NODE_ABROAD) &&
+		      (dp_second_marks(w) & DP_GRE_F_FINAL);
 
 	*c = (struct dp_copy){.from_idx = is_back ? w->tunnel.from_idx : 0,
 			      .token = DP_GRE_KEY_TOKEN(w->wrap.key),

@@ -242,8 +242,7 @@ static __always_inline void dp_client_name(__u16 *latest, __u16 *stamp, __u16 cl
 __noinline int dp_outcome_progress(__u32 slot, __u32 bport_be, __u32 progress, __u32 client,
 				   __u32 edge_idx)
 {
-	struct dp_node *edge = dp_node_get(edge_idx);
-	__u32 is_import = edge && (edge->flags & DP_NODE_ABROAD), range;
+	__u32 is_import = dp_node_has(edge_idx, DP_NODE_ABROAD), range;
 	struct dp_pulse *pulse = dp_pulse_get(slot);
 	struct dp_local *l = dp_local_get(slot);
 	struct dp_cpu_pulse *own;

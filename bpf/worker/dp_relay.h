@@ -94,6 +94,15 @@ static __always_inline int dp_hop_is_open(__u32 node_idx)
 	return dp_node_is_up(dp_node_other(node_idx));
 }
 
+/* Even with udp_suspect=stay, a datagram does not wait for a distant node whose list lacks its flow. */
+static __always_inline int dp_hop_is_futile(const struct dp_work *w, const struct dp_node *node)
+{
+	struct dp_svc *svc = dp_node_is_up(node) ? 0 : dp_svc_get(w->choice.svc_idx);
+
+	return svc && (svc->flags & DP_SVC_LISTED) && (node->flags & DP_NODE_ABROAD) &&
+	       w->pkt.l4_proto == IPPROTO_UDP && !dp_former_has(dp_listers(w), node->node_num);
+}
+
 /* Can this packet's flow be on that other node? */
 static __always_inline int dp_hop_fits(const struct dp_work *w, const struct dp_node *node)
 {
@@ -134,7 +143,8 @@ static __always_inline int dp_hop_may_have(const struct dp_work *w, __u32 node_i
 {
 	struct dp_node *node = dp_node_other(node_idx);
 
-	return node && (dp_hop_fits(w, node) || dp_edge_vouches(node->node_num)) &&
+	return node && !dp_hop_is_futile(w, node) &&
+	       (dp_hop_fits(w, node) || dp_edge_vouches(node->node_num)) &&
 	       (dp_node_is_up(node) ||
 		(node_idx == w->tunnel.from_idx && w->tunnel.seq == node->node_num &&
 		 !dp_second_marks(w)) ||

@@ -65,7 +65,7 @@ static long dp_search_step(__u32 round, struct dp_search_walk *walk)
 	s->cursor++;
 	node = dp_node_other(node_idx);
 	if (!(word & 1) || !node || node_idx == s->except_idx || !dp_hop_fits(w, node) ||
-	    dp_node_is_avoided(w, node))
+	    dp_node_is_avoided(w, node) || dp_hop_is_futile(w, node))
 		return 0;
 	if (pass != DP_PASS_SKIPPED) {
 		if (dp_former_has(s->formers, node->node_num) != (pass == DP_PASS_FORMER))

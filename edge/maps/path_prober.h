@@ -8,7 +8,6 @@
 #define EDGE_MAPS_PATH_PROBER_H
 
 #include "bpf/abi/dp_arrival_abi.h"
-#include "bpf/abi/dp_copy_abi.h"
 #include "edge/maps/trace_packet.h"
 #include "edge/maps/writer.h"
 

@@ -31,18 +31,44 @@ bool plan_uses_lists(const struct route_view *view)
 	return false;
 }
 
-bool plan_is_distant(const struct route_view *view, const struct route_choice *c, uint32_t nodes)
+static bool has_owner(const struct route_view *view, const struct route_entry *e, bool is_near)
+{
+	for (size_t k = 0; k < e->used_count; k++)
+		if (plan_is_near(view, &view->node[e->used_node[k]]) == is_near)
+			return true;
+	return false;
+}
+
+bool plan_is_distant(const struct route_view *view, const struct route_entry *e,
+		     const struct route_choice *c, uint32_t nodes)
 {
 	struct plan_loser loser = plan_loser_of(view, &view->backend[c->backend_idx]);
 
-	return c->why != ROUTE_OTHER_FAMILY && loser.bits && !loser.is_near &&
-	       !(loser.bits & ~nodes);
+	return c->why != ROUTE_OTHER_FAMILY && loser.bits && !(loser.bits & ~nodes) &&
+	       !(loser.is_near && has_owner(view, e, true));
+}
+
+/* Those of the nodes that are in this region and still serve their flows, although all owners are in other regions. */
+static uint32_t left_behind(const struct route_view *view, const struct route_entry *e,
+			    uint32_t nodes)
+{
+	uint32_t left = 0;
+
+	if (!nodes || has_owner(view, e, true))
+		return 0;
+	for (const struct route_choice *c = e->choice; c < e->choice + e->choice_count; c++) {
+		struct plan_loser loser = plan_loser_of(view, &view->backend[c->backend_idx]);
+
+		if (loser.is_near && !(loser.bits & ~nodes))
+			left |= loser.bits;
+	}
+	return left;
 }
 
 static bool has_distant(const struct route_view *view, const struct route_entry *e, uint32_t nodes)
 {
 	for (size_t i = 0; nodes && i < e->choice_count; i++)
-		if (plan_is_distant(view, &e->choice[i], nodes))
+		if (plan_is_distant(view, e, &e->choice[i], nodes))
 			return true;
 	return false;
 }
@@ -56,22 +82,18 @@ static uint32_t reached_nodes(const struct plan_work *w, const struct route_entr
 	     c++) {
 		const struct route_node *n = route_node_of(w->view, c);
 
-		if (plan_is_distant(w->view, c, nodes) && route_node_is_reached(n))
+		if (plan_is_distant(w->view, e, c, nodes) && route_node_is_reached(n))
 			reached |= dp_former_bits(plan_node_num(&n->id));
 	}
 	return reached;
 }
 
-/* A table without an owner in this region depends on other regions anyway. */
 static bool spans_regions(const struct plan_work *w, const struct route_entry *e)
 {
-	bool has_near = false, has_far = false;
-
-	for (size_t k = 0; k < e->used_count && !has_near; k++)
-		has_near = plan_is_near(w->view, &w->view->node[e->used_node[k]]);
-	for (size_t i = 0; i < e->choice_count && !has_far; i++)
-		has_far = !plan_is_near(w->view, route_node_of(w->view, &e->choice[i]));
-	return has_near && has_far;
+	for (size_t i = 0; i < e->choice_count; i++)
+		if (!plan_is_near(w->view, route_node_of(w->view, &e->choice[i])))
+			return true;
+	return false;
 }
 
 static uint32_t sought_nodes(const struct plan_work *w, const struct route_entry *e,
@@ -128,12 +150,20 @@ void plan_distant_follow(const struct plan_work *w, const struct route_entry *e,
 					   .changed_ms = w->now_ms};
 		if (old)
 			d->shift = old->distant.shift;
+		d->listed |= left_behind(w->view, e, d->sought);
+		/* The new flows of a table without an owner in this region depend on other regions anyway. */
+		if (!has_owner(w->view, e, true))
+			d->sought = 0;
 	}
 	d->is_any_named = has_distant(w->view, e, d->sought);
 	if (has_distant(w->view, e, d->listed))
 		next->value.flags |= DP_SVC_DISTANT;
 	else
 		d->listed = 0;
+	if (left_behind(w->view, e, d->listed))
+		next->value.flags |= DP_SVC_LEFT;
+	if (d->has_lists && d->listed && !has_owner(w->view, e, false))
+		next->value.flags |= DP_SVC_LISTED;
 	if (!needs_lists(d, w->now_ms))
 		d->ask_ms = 0;
 	else if (!d->ask_ms)
@@ -202,6 +232,9 @@ struct plan_question plan_distant_ask(struct plan_state *s, const struct route_v
 	d->is_asked = d->ask_ms && d->ask_ms <= now_ms;
 	if (!d->is_asked)
 		return q;
+	/* A worker needs its edges' lists to know which flows wait for a suspect node. */
+	if (!announced_ms && (svc->value.flags & DP_SVC_UDP_STAY))
+		announced_ms = UINT64_MAX;
 	wait_ms = ASK_AGAIN_MS + (now_ms - d->changed_ms) / 4;
 	begun_ms = announced_ms == UINT64_MAX ? d->changed_ms : announced_ms;
 	q.is_arrival = announced_ms && d->is_any_named && now_ms < begun_ms + ARRIVAL_MS;
@@ -243,6 +276,7 @@ bool plan_distant_answer(struct plan_state *s, const uint32_t listed[DP_SVC_MAX]
 		d->is_answered = d->is_any_named;
 		d->listed = listed[svc->idx];
 		d->unlisted = unlisted[svc->idx];
+		d->has_lists |= d->reached && !(d->reached & ~d->listed);
 		if (!d->is_answered && !d->listed == !(svc->value.flags & DP_SVC_DISTANT))
 			continue;
 		svc->forget_ms = 0;

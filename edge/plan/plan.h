@@ -26,7 +26,8 @@
  *           removed may have relayed older flows: then the row names all its earlier owners in this region again.
  * Distant   a new flow must not depend on another region. The caller asks the previous and former owners in other regions to list
  *           their flows, and writes those to dp_distant. The rows then forget these owners. A list is renewed until it is empty,
- *           or for as long as the rows would have kept its node.
+ *           or for as long as the rows would have kept its node. If all owners are in other regions, this region's former owners
+ *           list their flows instead, so that the edge finds those without the detour.
  * Cost      O(nodes + backends + services + rows) per diff; plan_update() for what changed alone
  * Memory    heap; sorted arrays. Threads: the caller's
  */
@@ -155,11 +156,12 @@ struct plan_question {
 struct plan_question plan_distant_ask(struct plan_state *s, const struct route_view *view,
 				      const struct route_entry *e, uint64_t now_ms,
 				      uint64_t announced_ms);
-/* Is this a backend in another region, on one of these nodes? */
-bool plan_is_distant(const struct route_view *view, const struct route_choice *c, uint32_t nodes);
-/* The arrays below are by service index, and hold sets of dp_former_bits(). */
+/* Is this backend on one of these nodes, and does a search for its flows leave this region? */
+bool plan_is_distant(const struct route_view *view, const struct route_entry *e,
+		     const struct route_choice *c, uint32_t nodes);
 /* False: the flows of all services are found without lists, as TCP connections are. */
 bool plan_uses_lists(const struct route_view *view);
+/* The arrays below are by service index, and hold sets of dp_former_bits(). */
 /* Sets the nodes whose entries in dp_distant stay, when all but the `unlisted` nodes have sent new lists. */
 void plan_distant_kept(const struct plan_state *s, const uint32_t unlisted[DP_SVC_MAX],
 		       uint32_t ret_kept[DP_SVC_MAX]);

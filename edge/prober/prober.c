@@ -171,7 +171,10 @@ static void step_tunnel(struct prober *pr, struct prober_peer *p, const struct p
 	if (path_is_late(path, now_ms) && path->misses > 1 && !is_own_line_proven(pr, path))
 		pr->unsure_ms = now_ms;
 	pr->quick_count += is_quick;
-	if (is_quick || is_within(pr->unsure_ms, QUICK_MS, now_ms) || is_loss_in_doubt(p, now_ms))
+	if (facts->has_copies && !path->is_silent)
+		interval_ms = GAP_MS;
+	else if (is_quick || is_within(pr->unsure_ms, QUICK_MS, now_ms) ||
+		 is_loss_in_doubt(p, now_ms))
 		interval_ms = pr->quick_ms;
 	else if (has_traffic || p->bypass.is_used || (path->is_silent && facts->is_up))
 		interval_ms = RETRY_MS;
@@ -222,7 +225,7 @@ static void step_bypass(struct prober *pr, struct prober_peer *p, const struct p
 	if ((b->is_for_loss || b->is_for_size) && !b->is_used && !p->tunnel.is_silent &&
 	    is_within(b->path.sent_ms, interval_ms, now_ms))
 		return;
-	if (!b->relay_idx && !p->tunnel.is_silent)
+	if ((!b->relay_idx && !p->tunnel.is_silent) || (b->is_used && facts->has_copies))
 		interval_ms = GAP_MS;
 	if (b->is_wanted && (b->is_used || p->site_state != PROBER_SITE_USED) &&
 	    is_due(pr, &b->path, interval_ms, now_ms))

@@ -64,6 +64,7 @@ struct prober_mesh {
 struct prober_facts {
 	bool has_sent, has_heard; /* client traffic since the last step */
 	bool has_large;		  /* some of it may exceed DP_MTU_MIN */
+	bool has_copies;	  /* datagrams wait for the verdict of its pings (resend.h) */
 	bool is_mapped;		  /* the maps have it */
 	bool is_up;		  /* by its membership */
 	bool may_bypass;	  /* its edged is alive */

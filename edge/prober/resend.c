@@ -10,7 +10,7 @@
 
 struct resend_entry {
 	struct resend_datagram datagram;
-	uint64_t kept_ms;
+	uint64_t kept_ms, due_ms;
 	uint32_t count;	    /* of identical datagrams that have not returned */
 	uint32_t relay_idx; /* that carried it; 0 = the tunnel did */
 	uint16_t ping_seq;  /* of the last ping before it */
@@ -61,6 +61,7 @@ bool resend_keep(struct resender *r, struct resend_queue *q, const struct prober
 	r->free_bytes -= bytes;
 	*e = (struct resend_entry){.datagram = *d,
 				   .kept_ms = now_ms,
+				   .due_ms = now_ms + path_timeout_ms(path_in_use(peer)),
 				   .count = 1,
 				   .relay_idx = relay_in_use(peer),
 				   .ping_seq = path_in_use(peer)->seq};
@@ -86,12 +87,11 @@ static bool judge(struct resend_entry *e, const struct prober_peer *peer, bool i
 
 	if (now_ms >= e->kept_ms + RESEND_AGE_MS)
 		return true;
-	if (is_reached && e->relay_idx && !peer->bypass.is_used && !e->is_lost)
-		return true; /* the tunnel works again, and so did the relay */
 	if (!is_reached || e->relay_idx != relay_in_use(peer))
 		e->is_lost = true;
-	else if (later_pings > 0)
-		e->is_lost |= path_has_lost(path, (unsigned int)MIN(later_pings + 1, PINGS_KNOWN));
+	else if (later_pings > 0) /* the losses of a silence are not recorded */
+		e->is_lost |= path->answers <= (uint32_t)later_pings ||
+			      path_has_lost(path, (unsigned int)MIN(later_pings + 1, PINGS_KNOWN));
 	return !e->is_lost && later_pings > 0;
 }
 
@@ -103,9 +103,13 @@ void resend_step(struct resender *r, struct resend_queue *q, const struct prober
 
 	HASH_ITER(hh, q->entry, e, next)
 	{
+		/* The newest datagrams may still return, whatever the pings have shown. */
+		bool is_overdue = now_ms >= e->due_ms;
+
 		if (judge(e, peer, is_reached, now_ms))
 			e->count = 0;
-		for (; e->is_lost && e->count && sent < RESEND_BURST; e->count--, sent++)
+		for (; e->is_lost && is_overdue && e->count && sent < RESEND_BURST;
+		     e->count--, sent++)
 			r->send_cb(&e->datagram, r->arg);
 		if (!e->count)
 			forget(r, q, e);

@@ -10,7 +10,6 @@
 
 #include <stddef.h>
 
-#include "bpf/abi/dp_copy_abi.h"
 #include "edge/prober/prober.h"
 
 #define RESEND_AGE_MS 5000U /* the client has repeated an older datagram, or has given up */

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Which packets of a search are copied for edged. tests/net/regions/test_unlisted_owner.sh resends them. */
+/* Searches in another region: which packets are copied for edged, and which wait for a suspect node. */
 #include <bpf/libbpf.h>
 
-#include "bpf/abi/dp_copy_abi.h"
 #include "tests/bpf/search_cells.h"
 
 static const char payload[] = "a request";
@@ -70,6 +69,11 @@ static void test_copy_when_the_owner_is_near_or_has_the_flow_then_there_is_none(
 				 c->proto == IPPROTO_UDP ? c->prev : 0);
 		list_distant(b, c, &in, BITS(c->prev));
 		assert_int_equal(copy_of(b, in, DP_R_PASSED_ON).to_idx, 0);
+		list_distant(b, c, &in, BITS(BF_SELF));
+		assert_int_equal(copy_of(b, in, DP_R_PASSED_ON).to_idx,
+				 c->proto == IPPROTO_UDP ? c->prev : 0);
+		move_abroad(b, c->edge);
+		assert_int_equal(copy_of(b, in, DP_R_PASSED_ON).to_idx, 0);
 	}
 }
 
@@ -88,6 +92,23 @@ static void test_copy_when_the_flow_stays_on_a_suspect_node_then_there_is_none(v
 	}
 }
 
+static void test_stay_when_the_suspect_has_listed_its_flows_then_only_those_wait(void **state)
+{
+	FOR_UDP(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in = packet(c, c->edge, 0, NUM(c->prev));
+
+		move_abroad(b, c->prev);
+		bf_set_node_state(b, c->prev, DP_NODE_SUSPECT);
+		list_distant(b, c, &in, BITS(c->prev));
+		set_svc_flags(b, svc_of(c), DP_SVC_UDP_STAY | DP_SVC_DISTANT | DP_SVC_LISTED);
+		expect_asked(b, c, &in, c->prev);
+		in.pkt.sport++;
+		expect_here(b, &in, DP_R_DELIVERED_HOST, "an unlisted flow");
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -97,6 +118,8 @@ int main(void)
 			test_copy_when_the_owner_is_near_or_has_the_flow_then_there_is_none),
 		cmocka_unit_test(
 			test_copy_when_the_flow_stays_on_a_suspect_node_then_there_is_none),
+		cmocka_unit_test(
+			test_stay_when_the_suspect_has_listed_its_flows_then_only_those_wait),
 	};
 
 	return cmocka_run_group_tests(tests, bf_group_setup, bf_group_teardown);

@@ -229,7 +229,7 @@ static void add_backends(struct distant_round *r, const struct route_entry *en)
 
 	for (const struct route_choice *c = en->choice;
 	     q.nodes && c < en->choice + en->choice_count; c++)
-		if (plan_is_distant(v, c, q.nodes))
+		if (plan_is_distant(v, en, c, q.nodes))
 			r->backend[r->count++] = (struct distant_backend){
 				.node = route_node_of(v, c)->id,
 				.token = v->backend[c->backend_idx].backend.token,

@@ -69,8 +69,9 @@ static const char *why_edge_lags(const struct progress *p, const struct route_no
 		return has_same_tables(p->agent, n) ? NULL : why_no_reply(n);
 	if (q->message.has_drain)
 		return NULL;
-	return p->is_of_node && is_drained_node(p, n) ? "still announces routes; see edgectl status"
-						      : "has not applied the drain yet";
+	return p->is_of_node && is_drained_node(p, n)
+		       ? "still announces routes; if that lasts, see edgectl status"
+		       : "has not applied the drain yet";
 }
 
 /* Adds the flows of a drained node. Returns why they were not counted, or NULL. */

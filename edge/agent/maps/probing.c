@@ -345,6 +345,7 @@ static void step(struct agent *a, struct probed *p, bool is_fwd_up, uint64_t now
 	if (idx && !p->facts.is_mapped)
 		agent_bypass_adopt(a, p);
 	p->facts.is_mapped = idx;
+	p->facts.has_copies = p->sought.entry != NULL;
 	p->facts.has_sent = traffic.has_sent;
 	p->facts.has_heard = traffic.has_heard;
 	/* The next edgefwd may be an older one, so the offers end with the connection. */

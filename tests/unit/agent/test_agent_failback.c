@@ -37,13 +37,18 @@ static bool remembers_owners(void)
 	return prev.row_count != 0;
 }
 
-static bool consults_list(void)
+static bool has_flag(uint32_t flag)
 {
 	uint32_t idx =
 		plan_svc_idx(current->agent->maps->plan, "dns", 4, (struct ip_port_range){0});
 
 	agent_ops_refresh(current->agent);
-	return maps->svc[idx].flags & DP_SVC_DISTANT;
+	return maps->svc[idx].flags & flag;
+}
+
+static bool consults_list(void)
+{
+	return has_flag(DP_SVC_DISTANT);
 }
 
 static struct flow_message asked;
@@ -189,8 +194,10 @@ static void test_list_when_sessions_may_arrive_then_the_owner_stays_for_30_s(voi
 {
 	fail_back(*state, 0);
 	has_foreign_sessions = true;
+	assert_false(has_flag(DP_SVC_LISTED));
 	for (int i = 0; i < 4; i++) {
 		list(1);
+		assert_true(has_flag(DP_SVC_LISTED));
 		assert_true(remembers_owners());
 	}
 	await_query(7000);

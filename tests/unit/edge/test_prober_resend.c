@@ -52,7 +52,7 @@ static void play(struct scene *s, char event)
 {
 	struct path *path = s->peer.bypass.is_used ? &s->peer.bypass.path : &s->peer.tunnel;
 
-	s->now_ms += event == 'z' ? RESEND_AGE_MS : 50;
+	s->now_ms += event == 'z' ? RESEND_AGE_MS : 10;
 	s->is_reached &= event != 'x';
 	if (event == 'd')
 		assert_true(keep(s, 1));
@@ -76,6 +76,7 @@ static void test_resend_when_the_path_fails_then_only_missing_datagrams_are_sent
 		unsigned int sent;
 	} rows[] = {
 		{"a cut", "d--x", 1},
+		{"the cut ends with its verdict", "--dxr", 0},
 		{"a bypass", "d--3+", 1},
 		{"another relay", "3+d--4", 1},
 		{"a brief outage", "d--++", 1},
@@ -85,7 +86,9 @@ static void test_resend_when_the_path_fails_then_only_missing_datagrams_are_sent
 		{"one of three has returned", "dddr--x", 2},
 		{"the peer has the flow", "d+--x", 0},
 		{"the same through a relay", "3+d+--x", 0},
-		{"the tunnel is repaired", "3+d0", 0},
+		{"the tunnel is repaired", "3+d0r", 0},
+		{"the relay fails first", "3+d--0", 1},
+		{"a way that has never answered", "3-d+", 1},
 		{"pings are filtered", "d--zx", 0},
 	};
 	struct scene s;
@@ -95,6 +98,8 @@ static void test_resend_when_the_path_fails_then_only_missing_datagrams_are_sent
 		begin(&s);
 		for (const char *event = rows[i].story; *event; event++)
 			play(&s, *event);
+		s.now_ms += 1000;
+		play(&s, ' ');
 		if (s.sent != rows[i].sent)
 			fail_msg("%s: %u sent, expected %u", rows[i].name, s.sent, rows[i].sent);
 		assert_int_equal(s.resender.free_bytes, ROOM_BYTES);
@@ -110,6 +115,7 @@ static void test_resend_when_flooded_then_memory_and_bursts_are_bounded(void **s
 	begin(&s);
 	while (keep(&s, kept))
 		assert_true(++kept < ROOM_BYTES / sizeof(struct resend_datagram));
+	s.now_ms += 1000;
 	for (unsigned int steps = 1; steps <= 3; steps++) {
 		play(&s, 'x');
 		assert_int_equal(s.sent, steps * RESEND_BURST);
