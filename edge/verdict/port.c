@@ -14,6 +14,7 @@
 /* Shorter than a conviction, so backends that fall silent together do not accuse each other. */
 #define SERVING_MS 2000u
 #define WITNESS_MS 6000u /* spans a client's usual timeouts */
+#define JUDGED_MS 2000u	 /* after the last new flow, the share has all its evidence */
 #define STEADY_ANSWERS 5u
 #define CROWD_CLIENTS 64u /* a port with so many new clients is public: anybody is a witness */
 #define VOTES_MAX 16	  /* so that the sizes of recent requests decide */
@@ -522,6 +523,14 @@ static bool is_convincing(const struct verdict_port *p, struct verdict_finding f
 	return p->fault || (!is_weak && s->findings >= FINDINGS);
 }
 
+/* A failed check keeps new clients away, so waiting for them would only delay its report. */
+static bool has_only_check_failed(const struct verdict_port *p, uint64_t now_ms)
+{
+	return p->silence.findings && !p->silence.found &&
+	       p->past.acked_ms >= p->past.requested_ms && p->history &&
+	       now_ms >= p->history->asked_ms + JUDGED_MS;
+}
+
 /* Must the next examination go on where an undecided one has ended? */
 static bool is_still_open(const struct verdict_port *p, uint64_t now_ms)
 {
@@ -530,6 +539,8 @@ static bool is_still_open(const struct verdict_port *p, uint64_t now_ms)
 	/* A fault that examinations had measured is over when they no longer find it. */
 	if (p->fault)
 		return p->trial_ms != 0;
+	if (has_only_check_failed(p, now_ms))
+		return false;
 	return verdict_port_is_witnessed(p, now_ms) ||
 	       (p->silence.since_ms && !sign[DP_SIGN_REQUEST] && !sign[DP_SIGN_OPENED] &&
 		!sign[DP_SIGN_PROBE_SENT]);

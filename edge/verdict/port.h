@@ -127,8 +127,8 @@ struct verdict_port {
 		struct ip_addr asker;	/* the latest client */
 		struct ip_addr witness; /* the latest client that would usually be served */
 		uint64_t witness_ms;
-		uint32_t findings; /* examinations in a row that found a fault */
-		enum fault found;  /* by the last of them */
+		uint32_t findings; /* of examinations in a row; a failed check counts as one */
+		enum fault found;  /* by the last such examination */
 	} silence;
 	struct verdict_round { /* since the examination began */
 		uint32_t sign[DP_SIGNS];

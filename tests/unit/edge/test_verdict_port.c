@@ -167,6 +167,25 @@ static void test_one_client_suffices_for_a_fault_that_probes_can_find(void **sta
 	play(&(struct scene){"dropped", FAULT_BLOCKED, UDP, {FOUND}}, 60000);
 }
 
+static void test_the_search_for_the_hop_of_a_failed_check_ends_soon_without_new_flows(void **state)
+{
+	const struct scene mute = {.traits = ACCEPTS | ANSWERS_PROBES, .exam = {FOUND}};
+	const struct scene old_flow = {.traits = mute.traits | ONE_FLOW, .exam = {FOUND}};
+
+	(void)state;
+	for (int has_requests = 0; has_requests < 2; has_requests++) {
+		begin(mute.traits);
+		for (int i = 0; i < 4; i++)
+			step(&mute, true);
+		port.silence.findings = 1; /* the check fails */
+		for (unsigned ms = 0; ms < 3000; ms += STEP_MS) {
+			assert_true(port.silence.findings || ms > 1500);
+			step(&old_flow, has_requests);
+		}
+		assert_int_equal(port.silence.findings, 0);
+	}
+}
+
 static void test_trials_come_ever_later_and_an_unused_one_ends_the_fault(void **state)
 {
 	static const unsigned wait_ms[] = {5000, 10000, 20000, 20000};
@@ -482,6 +501,8 @@ int main(void)
 		cmocka_unit_test(
 			test_new_clients_fail_a_trial_beside_a_serving_sibling_without_a_share),
 		cmocka_unit_test(test_one_client_suffices_for_a_fault_that_probes_can_find),
+		cmocka_unit_test(
+			test_the_search_for_the_hop_of_a_failed_check_ends_soon_without_new_flows),
 		cmocka_unit_test(test_trials_come_ever_later_and_an_unused_one_ends_the_fault),
 		cmocka_unit_test(
 			test_a_trial_grows_until_a_client_comes_and_shrinks_while_it_waits),
