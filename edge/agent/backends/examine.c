@@ -42,16 +42,16 @@ static bool query_of(const struct own_backend *o, const struct own_port *p,
 	return true;
 }
 
-/* The relay reads every datagram, so those that a stalled application leaves wait in the target's socket. */
+/* The relay takes every connection and datagram, so those that a stalled application leaves wait in the target's socket. */
 static void add_target_queue(const struct own_backend *o, const struct own_port *p,
 			     struct listener *l)
 {
 	const struct model_service *s = agent_service_find(o->agent, o->model.service);
-	struct listener_query q = {.l4_proto = IPPROTO_UDP};
+	struct listener_query q = {.l4_proto = p->record.l4_proto};
 	struct model_target target;
 	struct listener at_target;
 
-	if (!s || !o->model.proxy[0] || p->record.l4_proto != IPPROTO_UDP)
+	if (!s || !o->model.proxy[0])
 		return;
 	target = model_proxy_target(&o->model, s);
 	q.addr = target.addr;

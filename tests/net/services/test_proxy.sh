@@ -184,6 +184,10 @@ ranges_fail() { knock 6005; says 'its target for tcp/6005*its target for udp/600
 ranges_serve() { says 'box box not checked not checked' eval 'echo $(tcp_name 6005) $(udp_whoami client $VPS 6005) $(backend streams .why; backend range .why)'; }
 ok 'a TCP range and a UDP range serve' soon ranges_serve
 for _ in 1 2 3 4; do knock 6001; done
+lab_app stuck home python3 -c 'import signal, socket; s = socket.create_server(("127.0.0.1", 8088)); signal.pause()'
+soon says :8088 lab_in home ss -ltn
+ctl publish stuck tcp/88:8088 --proxy 127.0.0.1 &>/dev/null
+ok 'the queue of a TCP target that accepts nothing is seen' eventually 20 eval 'knock 88; says "does not read its socket" backend stuck .why'
 ctl backend set web $HOME4 --check http:path=/ill >/dev/null
 ok "a check gets the target's answer" soon says 'status 500' backend web .why
 for proto in tcp udp; do ctl publish $proto $proto/7000 --proxy $BOX >/dev/null 2>&1; done
