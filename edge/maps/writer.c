@@ -561,6 +561,14 @@ bool mapw_is_filled(const struct mapw *m)
 	return !bpf_map_lookup_elem(m->fds.self, &zero, &self) && self.ready;
 }
 
+uint32_t mapw_proxy_tag(const struct mapw *m)
+{
+	struct dp_self self;
+	uint32_t zero = 0;
+
+	return bpf_map_lookup_elem(m->fds.self, &zero, &self) ? 0 : self.proxy_tag;
+}
+
 int mapw_get_local(const struct mapw *m, uint32_t slot, struct dp_local *ret_local)
 {
 	struct dp_local local;

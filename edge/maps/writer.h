@@ -43,6 +43,7 @@ uint64_t mapw_edgefwd_beat(const struct mapw *m);
 int mapw_get_host(const struct mapw *m, struct dp_host *ret_host);
 /* Has an edged filled them, this one or one before it? */
 bool mapw_is_filled(const struct mapw *m);
+uint32_t mapw_proxy_tag(const struct mapw *m); /* 0: they have none */
 int mapw_get_local(const struct mapw *m, uint32_t slot,
 		   struct dp_local *ret_local); /* adopt use counts */
 void mapw_sizes(const struct mapw *m, struct plan_sizes *ret_sizes);

@@ -65,11 +65,23 @@ bool agent_tokens_suffice(const struct agent *a, size_t count)
 	return !count;
 }
 
+/* After the loss of the store, only the maps have the tag that edgeproxy admits. */
+static void adopt_proxy_tag(struct agent *a)
+{
+	uint32_t tag = mapw_proxy_tag(a->backends->mapw);
+
+	if (!tag || tag == a->backends->proxy_tag)
+		return;
+	a->backends->proxy_tag = tag;
+	(void)store_write_setting(a->store, "proxy_tag", tag); /* the next start tries again */
+}
+
 /* Pinned maps remember more than the store: use counts of free slots, and slots of backends that are no more. */
 void agent_tokens_adopt(struct agent *a)
 {
 	struct mapw_ops ops = mapw_real_ops(a->backends->mapw);
 
+	adopt_proxy_tag(a);
 	for (uint32_t i = 1; i < DP_LOCAL_MAX; i++) {
 		struct dp_local local;
 

@@ -218,6 +218,12 @@ bool mapw_is_filled(const struct mapw *m)
 	return maps->self.ready;
 }
 
+uint32_t mapw_proxy_tag(const struct mapw *m)
+{
+	(void)m;
+	return maps->self.proxy_tag;
+}
+
 int mapw_get_local(const struct mapw *m, uint32_t slot, struct dp_local *ret_local)
 {
 	(void)m;

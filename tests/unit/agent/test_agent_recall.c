@@ -79,6 +79,24 @@ static void test_write_when_lost_records_pour_in_then_the_maps_wait_for_their_en
 	node_stop(*state);
 }
 
+static void test_write_when_the_store_has_lost_the_proxy_tag_then_the_maps_keep_it(void **state)
+{
+	const uint32_t tag = 0x7a67;
+
+	node_start(*state, true);
+	maps->self.proxy_tag = tag;
+	now_ms += 3000;
+	turn_until(has_seed);
+	fwd_connect(DP_ABI_VERSION);
+	agent_compute(current->agent);
+	assert_true(maps->self.ready);
+	assert_int_equal(maps->self.proxy_tag, tag);
+	node_stop(*state);
+	node_start(*state, true);
+	assert_int_equal(current->agent->backends->proxy_tag, tag);
+	node_stop(*state);
+}
+
 static void test_tables_when_said_before_a_restart_then_they_do_not_count(void **state)
 {
 	const uint8_t key_seed[SEAL_KEY_BYTES] = {9};
@@ -108,6 +126,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		CASE(test_recall_when_a_backend_is_shown_then_it_is_checked_until_one_knows_better),
 		CASE(test_write_when_lost_records_pour_in_then_the_maps_wait_for_their_end),
+		CASE(test_write_when_the_store_has_lost_the_proxy_tag_then_the_maps_keep_it),
 		CASE(test_tables_when_said_before_a_restart_then_they_do_not_count),
 	};
 
