@@ -58,7 +58,7 @@ class Operator:
             self.drain: [b for b in spare if b not in self.drained],
             self.undrain: drained,
             self.fail: healthy,
-            self.quit: healthy,
+            self.quit: [b for b in healthy if b.can_restart],
             self.recover: [b for b in settled if b in self.sick | self.gone],
             self.remove: removable if len(present) > BACKENDS_MIN else [],
         }

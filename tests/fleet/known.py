@@ -24,20 +24,11 @@ KNOWN = [
         lambda case: case.has("protocol=udp flood=yes") and has_old_worker(case),
     ),
     Known(
-        "the relay of the last release may ignore a UDP target that has restarted",
-        "recovery: (clients are not served|.* answers no client on udp/)",
-        lambda case: case.has("place=proxy")
-        and "udp" in case.service.protocols
-        and case.fault.ends
-        and has_old_worker(case),
-    ),
-    Known(
-        "that relay's backend then stays unusable during deploys",
-        "step: .* never showed the usable backends",
-        lambda case: case.has("place=proxy fault=deploys|deploys-two-protocols")
-        and "udp" in case.service.protocols
-        and any(
-            b.failing and b.node.name in case.mesh.old for b in case.service.present()
+        "on IPv6, the last release's relay ignores a UDP target that has restarted",
+        "recovery: ",
+        lambda case: any(
+            (fault.ends or fault.is_certain) and not b.can_restart
+            for b, fault in case.victims.items()
         ),
     ),
 ]

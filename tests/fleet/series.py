@@ -111,6 +111,7 @@ def strike(services, name, node):
     elif command:
         mesh.lab(command.format(node=node))
     else:
+        victims = [b for b in victims if b.can_restart]
         for backend in victims:
             end(backend.process)
         time.sleep(1)

@@ -103,6 +103,12 @@ class Backend:
         # nodes know that it must get no new flows.
         self.failing, self.ending, self.closed = Periods(), Periods(), Periods()
         self.is_registered = False
+        # The last release's relay never reopens a UDP port on IPv6 after a refusal.
+        self.can_restart = not (
+            node.name in mesh.old
+            and service.has("place=proxy family=6")
+            and "udp" in service.protocols
+        )
         is_container = service.has("place=container")
         host = service.borrow(mesh.hosts[node])
         words = service.words | service.of_family(NODE_WORDS, **node._asdict())
