@@ -205,8 +205,13 @@ static void note_answers(struct verdict_port *p, const struct verdict_traffic *t
 /* An application ignores or closes what it cannot parse, and the size is all that is known of a request. */
 static bool is_usual_request(const struct verdict_port *p, const struct verdict_traffic *t)
 {
-	if (p->l4_proto == IPPROTO_TCP && (!t->sign[DP_SIGN_CLOSED] || !t->sign[DP_SIGN_REQUEST] ||
-					   t->sign[DP_SIGN_REFUSED] || p->past.greets))
+	/* A relay completes handshakes on every port of a range, so the admitted clients may all be scanners. */
+	bool may_be_scan = p->range.lo != p->range.hi && !p->past.replied_ms && !p->fault &&
+			   !p->sibling.has_failed;
+
+	if (p->l4_proto == IPPROTO_TCP && !may_be_scan &&
+	    (!t->sign[DP_SIGN_CLOSED] || !t->sign[DP_SIGN_REQUEST] || t->sign[DP_SIGN_REFUSED] ||
+	     p->past.greets))
 		return true;
 	if (!p->past.sizes)
 		return p->l4_proto == IPPROTO_UDP || ip_equal(&t->asked, &p->sibling.client);

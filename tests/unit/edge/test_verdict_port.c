@@ -186,6 +186,21 @@ static void test_the_search_for_the_hop_of_a_failed_check_ends_soon_without_new_
 	}
 }
 
+static void test_a_scanner_whom_a_relay_accepts_is_no_witness_of_an_idle_range(void **state)
+{
+	const struct scene scan = {.traits = RANGE | FRESH | STRANGER | ACCEPTS | CLOSES | QUIET |
+					     ANSWERS_PROBES | SIBLING,
+				   .exam = {FOUND}};
+
+	(void)state;
+	begin(scan.traits);
+	verdict_port_admits(&port, &stranger);
+	for (unsigned ms = 0; ms < 20000; ms += STEP_MS) {
+		step(&scan, true);
+		assert_int_equal(port.fault, FAULT_NONE);
+	}
+}
+
 static void test_trials_come_ever_later_and_an_unused_one_ends_the_fault(void **state)
 {
 	static const unsigned wait_ms[] = {5000, 10000, 20000, 20000};
@@ -503,6 +518,8 @@ int main(void)
 		cmocka_unit_test(test_one_client_suffices_for_a_fault_that_probes_can_find),
 		cmocka_unit_test(
 			test_the_search_for_the_hop_of_a_failed_check_ends_soon_without_new_flows),
+		cmocka_unit_test(
+			test_a_scanner_whom_a_relay_accepts_is_no_witness_of_an_idle_range),
 		cmocka_unit_test(test_trials_come_ever_later_and_an_unused_one_ends_the_fault),
 		cmocka_unit_test(
 			test_a_trial_grows_until_a_client_comes_and_shrinks_while_it_waits),
