@@ -3,26 +3,28 @@
 
 The output of ss comes on standard input. wireguard-go has no option for its buffers,
 and net.core.rmem_default would apply to the whole machine.
+Every node runs this script, so it avoids the slow imports of re and socket.
 """
 
 import ctypes
 import os
-import re
-import socket
 import sys
 
 SYS_PIDFD_GETFD = 438
+SOL_SOCKET = 1
 SO_RCVBUFFORCE = 33
 
 
 def main():
     libc = ctypes.CDLL(None, use_errno=True)
-    for pid, fd in re.findall(r"pid=(\d+),fd=(\d+)", sys.stdin.read()):
+    size = bytes(ctypes.c_int(int(sys.argv[1])))
+    for user in sys.stdin.read().split("pid=")[1:]:
+        pid, fd = user.split(")")[0].split(",fd=")
         copy = libc.syscall(SYS_PIDFD_GETFD, os.pidfd_open(int(pid)), int(fd), 0)
-        if copy < 0:
+        if copy < 0 or libc.setsockopt(
+            copy, SOL_SOCKET, SO_RCVBUFFORCE, size, len(size)
+        ):
             sys.exit(f"rcvbuf: socket {fd} of {pid}: {os.strerror(ctypes.get_errno())}")
-        with socket.socket(fileno=copy) as sock:
-            sock.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, int(sys.argv[1]))
 
 
 if __name__ == "__main__":
