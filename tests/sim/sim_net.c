@@ -26,8 +26,13 @@ uint64_t sim_mix(uint64_t seed, const void *bytes, size_t len)
 	while (len > 0) {
 		size_t n = len < 8 ? len : 8;
 
+		/* A copy of a variable length would be a call into libc for each word. */
 		w = 0;
-		memcpy(&w, p, n);
+		if (n == sizeof(w))
+			memcpy(&w, p, sizeof(w));
+		else
+			for (size_t i = 0; i < n; i++)
+				w |= (uint64_t)p[i] << (8 * i);
 		h = (h ^ w) * 0xff51afd7ed558ccdull;
 		h ^= h >> 29;
 		p += n;

@@ -41,10 +41,12 @@ size_t sim_summary(struct sim *s, size_t i, uint8_t *buf, size_t cap)
 	if (len > cap)
 		len = cap;
 	h = sum.w[0];
-	for (size_t k = 0; k < len; k++) {
-		if (k % 8 == 0)
-			h = h * 0x9e3779b97f4a7c15ull + count;
-		buf[k] = (uint8_t)(h >> (8 * (k % 8)));
+	for (size_t k = 0; k < len; k += sizeof(h)) {
+		h = h * 0x9e3779b97f4a7c15ull + count;
+		if (len - k >= sizeof(h))
+			memcpy(buf + k, &h, sizeof(h));
+		else
+			memcpy(buf + k, &h, len - k);
 	}
 	return len;
 }
