@@ -288,7 +288,15 @@ $(OUT)/lab/%: $(OUT)/tests/lab/%.o
 	$(Q)$(CC) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^ $(TOOL_LIBS)
 
 # Test cases compile four times as fast without optimisation. The product, the fixtures and the simulator keep it.
-$(OUT)/tests/unit/%.o $(OUT)/tests/bpf/%.o: ALL_CFLAGS += $(if $(SAN),,-O0 -U_FORTIFY_SOURCE)
+CASE_CFLAGS = -O0 -U_FORTIFY_SOURCE $(ASAN_CALLS)
+$(OUT)/tests/unit/%.o $(OUT)/tests/bpf/%.o: ALL_CFLAGS += $(CASE_CFLAGS)
+ifeq ($(CC) $(OUT),gcc $(ASAN_OUT))
+# ASan makes the same checks through calls. Calls compile faster and run slower, which suits code that runs briefly.
+ASAN_CALLS := --param asan-instrumentation-with-call-threshold=0
+$(foreach d,cmd edge/forwarder edge/health edge/os tests/lib,$(OUT)/$(d)/%.o): ALL_CFLAGS += $(ASAN_CALLS)
+# These cases run long.
+$(foreach t,plan route tables verdict,$(OUT)/tests/unit/edge/test_$(t)%o): CASE_CFLAGS =
+endif
 # They are many: the faster linker, if it is there.
 TEST_LD := $(if $(wildcard /usr/bin/ld.gold),-fuse-ld=gold)
 $(OUT)/tests/%: ALL_LDFLAGS += $(TEST_LD)
