@@ -79,8 +79,16 @@ demo: deps
 
 test: ## install what is missing, build, lint, run the quick tests (ALL=1: those of test-long too, in the same run)
 test: deps
-	$(Q)$(MAKE) --no-print-directory lint lab
+	$(Q)$(MAKE) --no-print-directory $(if $(ALL),test-deps) lint lab
 	$(Q)$(MAKE) --no-print-directory $(if $(ALL),check,check-quick) REQUIRE=bpf,net
+
+# Each test installs what it needs, and reports a failure to do so. But each run of apt costs ten CPU seconds, so a run of
+# all tests first installs their packages together, beside the build.
+.PHONY: test-deps
+test-deps:
+	-$(Q)packaging/deps.sh /usr/lib/frr/bgpd:frr chromium:chromium promtool:prometheus /usr/include/pcre2.h:libpcre2-dev \
+		/usr/lib/$$(gcc -print-multiarch)/faketime/libfaketimeMT.so.1:libfaketime aarch64-linux-gnu-gcc:gcc-aarch64-linux-gnu \
+		$(if $(filter __x86_64__,$(CC_MACROS)),qemu-system-x86_64:qemu-system-x86) depmod:kmod cpio:cpio
 
 test-long: ## all other tests: sanitizers, emulated kernels, long simulations, soaks, slow scenarios, lint of the history
 test-long: deps

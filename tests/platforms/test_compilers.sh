@@ -15,8 +15,11 @@ offered() { apt-cache pkgnames clang- | grep -xE 'clang-[0-9]+' | sort -V; }
 mapfile -t compilers < <(offered | sed -n '1p; $p' | uniq)
 ok 'Debian offers several versions of clang' test ${#compilers[@]} -eq 2
 
+needs=()
+for clang in "${compilers[@]}"; do needs+=("$clang:$clang"); done
+
 compiles() { # CLANG
-	packaging/deps.sh "$1:$1" &&
+	packaging/deps.sh "${needs[@]}" &&
 		env -u MAKEFLAGS -u MAKELEVEL make -s -j1 WERROR=-Werror OUT="$dir/$1" CLANG="$1" "$dir/$1"/bpf/{dp,front}.skel.h
 }
 for clang in "${compilers[@]}"; do
