@@ -44,7 +44,7 @@ release_make() ( # TARGET...
 		rm -rf "$tree.new" && mkdir "$tree.new" && git archive "$RELEASE" | tar -x -C "$tree.new" && mv "$tree.new" "$tree" || exit
 	fi
 	env -u MAKEFLAGS -u MAKELEVEL DEBFULLNAME=Test DEBEMAIL=test@example.com SOURCE_DATE_EPOCH=1700000000 \
-		make -C "$tree" -j "$(nproc)" SAN= WERROR= CFLAGS='-O0 -w' "$@"
+		make -C "$tree" -f Makefile -f "$PWD/tests/net/release.mk" -j "$(nproc)" SAN= WERROR= CFLAGS='-O0 -w' "$@"
 )
 
 # Builds targets of the release's Makefile as the script's first case. Ends the script if that fails.
