@@ -673,10 +673,10 @@ enum dp_ping_form {
 /* ---- dp_copies (RINGBUF): a datagram of a search. Its payload follows this record. */
 struct dp_copy {
 	struct dp_flow_fwd_key flow;
-	__u32 from_idx,
-		to_idx; /* the distant nodes that return it and that get it next; 0 = none */
+	__u32 from_idx, to_idx; /* the distant nodes that return it and get it; 0 = none */
 	__u32 token, edge_num;
-	__u32 segment_bytes; /* of each payload, if GRO has merged datagrams */
+	__u16 segment_bytes; /* of each payload, if GRO has merged datagrams */
+	__u16 is_unmarked;   /* only a note has sent it on */
 };
 DP_ASSERT_SIZE(struct dp_copy, 60);
 

@@ -7,16 +7,11 @@
 #include "bpf/lib/dp_transit.h"
 #include "bpf/lib/dp_work.h"
 
-static __always_inline void dp_count(__u32 reason)
-{
-	dp_counter_add(reason, 1);
-}
-
 /* Every program returns through one of these, once. began_ns is what dp_see_begin() said. */
 static __always_inline int dp_leave_xdp(struct xdp_md *ctx, __u32 hook, __u64 began_ns,
 					enum dp_end out)
 {
-	dp_count(DP_OUT_REASON(out));
+	dp_counter_add(DP_OUT_REASON(out), 1);
 	if (DP_RARE(began_ns))
 		dp_see_xdp(ctx, hook, began_ns, out);
 	return DP_OUT_ACTION(out);
@@ -49,7 +44,7 @@ static __always_inline int dp_leave_tc(struct __sk_buff *skb, __u32 hook, __u64 
 {
 	if (DP_OUT_ACTION(out) == DP_ACT_STAGE)
 		out = dp_stage_enter(skb, hook, began_ns, DP_OUT_REASON(out) - DP_REASON_SLOTS);
-	dp_count(DP_OUT_REASON(out));
+	dp_counter_add(DP_OUT_REASON(out), 1);
 	if (DP_RARE(DP_OUT_ACTION(out) == TC_ACT_SHOT))
 		dp_transit_dropped(DP_OUT_REASON(out));
 	if (DP_RARE(began_ns))

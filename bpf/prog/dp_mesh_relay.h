@@ -11,17 +11,13 @@
 #include "bpf/lib/dp_lookup.h"
 #include "bpf/lib/dp_work.h"
 
-static __always_inline int dp_has_no_endpoint(const __u32 *node_idx)
-{
-	return node_idx && dp_node_has(*node_idx, DP_NODE_NO_ENDPOINT);
-}
-
 static __always_inline int dp_is_relay_of(const __u32 *from_idx, const __u32 *to_idx)
 {
 	struct dp_self *self = dp_self_get();
 
-	return self && !dp_has_no_endpoint(&self->node_idx) && dp_has_no_endpoint(to_idx) &&
-	       dp_has_no_endpoint(from_idx);
+	return self && from_idx && to_idx && !dp_node_has(self->node_idx, DP_NODE_NO_ENDPOINT) &&
+	       dp_node_has(*to_idx, DP_NODE_NO_ENDPOINT) &&
+	       dp_node_has(*from_idx, DP_NODE_NO_ENDPOINT);
 }
 
 /* dp_work.pkt came through the mesh device, and is not for this node's mesh address. */

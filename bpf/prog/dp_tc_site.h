@@ -91,7 +91,7 @@ __noinline int dp_site_in(struct __sk_buff *skb)
 	if (step == DP_GO)
 		return (int)bpf_redirect(host->mesh_ifindex, BPF_F_INGRESS);
 	if (step != DP_IS_PASS) {
-		dp_count(DP_OUT_REASON(dp_end_of(step)));
+		dp_counter_add(DP_OUT_REASON(dp_end_of(step)), 1);
 		return DP_OUT_ACTION(dp_end_of(step));
 	}
 	if (skb->pkt_type != PACKET_HOST)
@@ -99,7 +99,7 @@ __noinline int dp_site_in(struct __sk_buff *skb)
 	if (node_idx)
 		dp_site_hear(*node_idx, site->ifindex, (void *)(long)skb->data,
 			     (void *)(long)skb->data_end);
-	dp_count(DP_R_SITE_IN);
+	dp_counter_add(DP_R_SITE_IN, 1);
 	return (int)bpf_redirect(host->mesh_ifindex, BPF_F_INGRESS);
 }
 

@@ -39,7 +39,8 @@ __noinline int dp_copy_datagram(struct __sk_buff *skb, enum dp_step step)
 	*c = (struct dp_copy){.from_idx = is_back ? w->tunnel.from_idx : 0,
 			      .token = DP_GRE_KEY_TOKEN(w->wrap.key),
 			      .edge_num = w->wrap.seq,
-			      .segment_bytes = skb->gso_size};
+			      .segment_bytes = skb->gso_size,
+			      .is_unmarked = !w->tunnel.seq && !dp_second_marks(w)};
 	dp_fwd_key(&w->pkt, &c->flow);
 	if (step == DP_IS_HOP && dp_copy_is_asking(w))
 		c->to_idx = w->wrap.node_idx;

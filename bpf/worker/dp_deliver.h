@@ -196,7 +196,7 @@ static __always_inline enum dp_step dp_deliver_where(struct __sk_buff *skb, stru
 		out = w->pkt.frag ? DP_STOP(DP_R_FRAGMENT, TC_ACT_SHOT) : dp_icmp_worker_in(skb);
 	} else {
 		out = dp_flow_in(skb);
-		if (DP_RARE(w->tunnel.seq || dp_second_marks(w)))
+		if (DP_RARE(out == DP_IS_HOP || dp_second_marks(w)))
 			(void)dp_copy_datagram(skb, out);
 		if ((out == DP_GO || out == DP_IS_HOP) && w->pkt.frag) {
 			enum dp_step noted = dp_frag_worker_in();

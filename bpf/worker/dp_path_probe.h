@@ -65,7 +65,6 @@ __noinline enum dp_end dp_path_probe_in(struct __sk_buff *skb, __u32 l2)
 	struct dp_work *w = dp_work_get();
 	struct dp_local *l;
 	__u32 at, word[2];
-	enum dp_end out;
 
 	if (!w || !host || !self)
 		return bad;
@@ -96,9 +95,9 @@ __noinline enum dp_end dp_path_probe_in(struct __sk_buff *skb, __u32 l2)
 	w->hop.reason = DP_R_PROBE_SENT;
 	dp_tag_for(skb, l);
 	dp_arrival_mark(skb, &w->pkt);
-	out = l->ifindex ? dp_deliver_bridge(skb, w, note.slot, l->ifindex)
-			 : dp_deliver_host(skb, w, host);
-	return dp_own_turn(skb, w, out);
+	return dp_own_turn(skb, w,
+			   l->ifindex ? dp_deliver_bridge(skb, w, note.slot, l->ifindex)
+				      : dp_deliver_host(skb, w, host));
 }
 
 /* Does this packet refuse a probe? A reset without ACK answers a stray ACK, and "time exceeded" shows that the probe was forwarded. */

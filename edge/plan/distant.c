@@ -156,7 +156,11 @@ void plan_distant_follow(const struct plan_work *w, const struct route_entry *e,
 			d->sought = 0;
 	}
 	d->is_any_named = has_distant(w->view, e, d->sought);
-	if (has_distant(w->view, e, d->listed))
+	d->is_waiting = d->listed && (next->value.flags & DP_SVC_UDP_STAY) &&
+			!has_distant(w->view, e, d->listed | d->sought) &&
+			route_entry_has_node(w->view, e, route_node_is_silent);
+	d->has_lists |= d->is_waiting && old && old->distant.has_lists;
+	if (d->is_waiting || has_distant(w->view, e, d->listed))
 		next->value.flags |= DP_SVC_DISTANT;
 	else
 		d->listed = 0;
@@ -247,9 +251,11 @@ struct plan_question plan_distant_ask(struct plan_state *s, const struct route_v
 	d->ask_ms = now_ms + wait_ms;
 	if (!d->is_any_named && (now_ms - d->changed_ms) / 1000 >= plan_formers_s(service))
 		d->listed = 0;
+	else if (d->is_waiting)
+		d->is_asked = false;
 	else
 		q.nodes = has_limit(view, e) ? UINT32_MAX : d->sought | d->listed;
-	if (announced_ms && is_shifting(d, now_ms))
+	if (d->is_asked && announced_ms && is_shifting(d, now_ms))
 		q.nodes |= has_distant(view, e, d->shift.nodes) ? d->shift.nodes : UINT32_MAX;
 	return q;
 }

@@ -157,6 +157,7 @@ struct plan_distant {
 	uint32_t unlisted; /* the nodes that the rows must keep, if is_answered */
 	bool is_any_named; /* `sought` has a node of another region */
 	bool has_lists;	   /* all of `reached` have had flows in dp_distant */
+	bool is_waiting; /* all listed nodes are dead, and udp_suspect=stay still needs their lists */
 	bool is_asked, is_answered;
 	struct plan_shift {
 		uint64_t begun_ms; /* of the last plan_distant_expect(); 0 = there was none */

@@ -7,13 +7,15 @@
 #include <uthash.h>
 
 #define PINGS_KNOWN 64 /* by struct path */
+#define PINGS_BEFORE                                                                               \
+	3 /* gossip can ask for two pings between a datagram and the reading of its copy */
 
 struct resend_entry {
 	struct resend_datagram datagram;
 	uint64_t kept_ms, due_ms;
 	uint32_t count;	    /* of identical datagrams that have not returned */
 	uint32_t relay_idx; /* that carried it; 0 = the tunnel did */
-	uint16_t ping_seq;  /* of the last ping before it */
+	uint16_t ping_seq;  /* of the last ping before its copy was read */
 	bool is_lost;
 	UT_hash_handle hh;
 	uint8_t payload[];
@@ -51,6 +53,11 @@ bool resend_keep(struct resender *r, struct resend_queue *q, const struct prober
 	struct resend_entry *e = find(q, d->id);
 	size_t bytes = sizeof(*e) + d->bytes;
 
+	/* A search can outlast the marks of its row. Later unmarked datagrams belong to flows that were handed over. */
+	if (!d->copy.is_unmarked)
+		q->searching_until_ms = now_ms + RESEND_AGE_MS;
+	if (now_ms >= q->searching_until_ms)
+		return true;
 	if (e) {
 		e->count++;
 		return true;
@@ -91,7 +98,8 @@ static bool judge(struct resend_entry *e, const struct prober_peer *peer, bool i
 		e->is_lost = true;
 	else if (later_pings > 0) /* the losses of a silence are not recorded */
 		e->is_lost |= path->answers <= (uint32_t)later_pings ||
-			      path_has_lost(path, (unsigned int)MIN(later_pings + 1, PINGS_KNOWN));
+			      path_has_lost(path, (unsigned int)MIN(later_pings + PINGS_BEFORE,
+								    PINGS_KNOWN));
 	return !e->is_lost && later_pings > 0;
 }
 

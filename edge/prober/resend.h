@@ -24,6 +24,7 @@ struct resend_datagram {
 
 struct resend_queue {
 	struct resend_entry *entry; /* by id, oldest first */
+	uint64_t searching_until_ms;
 };
 
 /* What all queues share. The caller sets every field. */

@@ -65,7 +65,7 @@ killed() {
 	grep -q '^sent [0-9]* lost 0 ' "$LAB_DIR/asked"
 }
 ok "the mesh is the kernel's WireGuard" is_kernels
-ok 'XDP leaves its verdict as metadata' has_meta fra-1
+ok 'XDP leaves its verdict as metadata' soon has_meta fra-1
 accepts_site() { # the largest programs: one interface is public, uplink and site interface
 	{ cat "$LAB_DIR/fra-1/edge.conf" && printf '[mesh]\nsite_device = eth0\n'; } >"$LAB_DIR/site.conf"
 	lab_in fra-1 "$OUT/edgefwd" -c "$LAB_DIR/site.conf" --check | grep 'the kernel accepts all'

@@ -40,22 +40,26 @@ static void begin(struct scene *s)
 		.is_reached = true};
 }
 
-static bool keep(struct scene *s, uint64_t id)
+static bool keep(struct scene *s, uint64_t id, bool is_unmarked)
 {
-	struct resend_datagram d = {.id = id, .payload = (uint8_t *)&id, .bytes = sizeof(id)};
+	struct resend_datagram d = {.id = id,
+				    .copy.is_unmarked = is_unmarked,
+				    .payload = (uint8_t *)&id,
+				    .bytes = sizeof(id)};
 
 	return resend_keep(&s->resender, &s->queue, &s->peer, &d, s->now_ms);
 }
 
-/* d: a datagram leaves; r: it returns; +, -: a ping is answered or lost; x: the peer is cut off; 0 to 9: the relay; z: a long pause */
+/* d, u: a marked or unmarked datagram leaves; r: it returns; +, -: a ping is answered or lost;
+ * x: the peer is cut off; 0 to 9: the relay; z: a long pause */
 static void play(struct scene *s, char event)
 {
 	struct path *path = s->peer.bypass.is_used ? &s->peer.bypass.path : &s->peer.tunnel;
 
 	s->now_ms += event == 'z' ? RESEND_AGE_MS : 10;
 	s->is_reached &= event != 'x';
-	if (event == 'd')
-		assert_true(keep(s, 1));
+	if (event == 'd' || event == 'u')
+		assert_true(keep(s, 1, event == 'u'));
 	if (event == 'r')
 		resend_returned(&s->resender, &s->queue, 1);
 	if (event == '+')
@@ -81,7 +85,10 @@ static void test_resend_when_the_path_fails_then_only_missing_datagrams_are_sent
 		{"another relay", "3+d--4", 1},
 		{"a brief outage", "d--++", 1},
 		{"the end of a brief outage", "--d+", 1},
-		{"an earlier outage", "--+d+x", 0},
+		{"a ping overtakes the copy", "--+d+", 1},
+		{"an earlier outage", "--+++d+x", 0},
+		{"the row has lost its marks", "du--x", 2},
+		{"a handed-over flow", "drzu--x", 0},
 		{"the datagram has returned", "dr--x", 0},
 		{"one of three has returned", "dddr--x", 2},
 		{"the peer has the flow", "d+--x", 0},
@@ -113,7 +120,7 @@ static void test_resend_when_flooded_then_memory_and_bursts_are_bounded(void **s
 
 	(void)state;
 	begin(&s);
-	while (keep(&s, kept))
+	while (keep(&s, kept, false))
 		assert_true(++kept < ROOM_BYTES / sizeof(struct resend_datagram));
 	s.now_ms += 1000;
 	for (unsigned int steps = 1; steps <= 3; steps++) {
