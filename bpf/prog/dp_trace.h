@@ -15,8 +15,7 @@
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_lookup.h"
 #include "bpf/lib/dp_site.h"
-#include "bpf/lib/dp_work.h"
-#include "bpf/worker/dp_entry.h"
+#include "bpf/worker/dp_conntrack_create.h"
 
 /* 0 -> findings. Writer dp_trace; reader edgefwd, right after the run. */
 DP_ARRAY(dp_trace_out, struct dp_trace, 1);

@@ -4,6 +4,7 @@
 #ifndef DP_COPY_H
 #define DP_COPY_H
 
+#include "bpf/worker/dp_entry.h"
 #include "bpf/worker/dp_relay.h"
 
 /* Writers TC; reader edged, in each tick. Full: the datagram continues without a copy. */

@@ -8,7 +8,7 @@
 #define DP_ROOM_H
 
 #include "bpf/abi/dp_room_abi.h"
-#include "bpf/lib/dp_work.h"
+#include "bpf/lib/dp_lookup.h"
 
 #define DP_ACCOUNTS 16384u
 #define DP_SWEEPER_GONE_S 5 /* edgefwd beats every second */

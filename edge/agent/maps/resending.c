@@ -55,7 +55,7 @@ static int record_cb(void *arg, void *record, size_t len)
 	memcpy(&d.copy, record, sizeof(d.copy));
 	d.payload = (const uint8_t *)record + sizeof(d.copy);
 	do {
-		d.bytes = MIN((size_t)(end - d.payload), d.copy.segment_bytes ?: len);
+		d.bytes = MIN((size_t)(end - d.payload), (size_t)d.copy.segment_bytes ?: len);
 		/* The ring may have filled while edged was stopped. */
 		if (s->read_ms && agent_now_ms(a) < s->read_ms + RESEND_AGE_MS)
 			take_datagram(a, &d);
