@@ -318,6 +318,11 @@ static bool has_proven_shortfall(const struct verdict_port *p, const struct verd
 	       (verdict_is_below_past(p) && (s->served || !is_check_answered));
 }
 
+static bool repeats_syn_acks(const struct verdict_port *p)
+{
+	return 3 * (float)p->past.repeats >= p->share.asked - p->share.served;
+}
+
 static enum fault partial_cause(const struct verdict_port *p, const struct verdict_exam *x)
 {
 	const uint32_t *sign = p->round.sign;
@@ -331,7 +336,7 @@ static enum fault partial_cause(const struct verdict_port *p, const struct verdi
 		return FAULT_REPLY_LOST;
 	if (p->l4_proto == IPPROTO_TCP && x->queued)
 		return FAULT_PARTIAL;
-	if (p->l4_proto == IPPROTO_TCP && has_lost_probe)
+	if (p->l4_proto == IPPROTO_TCP && (has_lost_probe || repeats_syn_acks(p)))
 		return FAULT_BLOCKED;
 	/* If a known client's probe passes while other SYNs do not, the firewall has an allow list. */
 	if (p->l4_proto == IPPROTO_TCP)
@@ -348,8 +353,7 @@ static enum fault partial_cause(const struct verdict_port *p, const struct verdi
 /* A kernel that gets only the SYNs repeats its SYN-ACKs, and acknowledges no request. */
 static bool are_requests_ignored(const struct verdict_port *p)
 {
-	return 3 * (float)p->past.repeats >= p->share.asked ||
-	       p->past.requested_ms > p->past.acked_ms + ACKED_MS;
+	return repeats_syn_acks(p) || p->past.requested_ms > p->past.acked_ms + ACKED_MS;
 }
 
 static bool has_own_counters(const struct verdict_port *p, const struct verdict_exam *x)

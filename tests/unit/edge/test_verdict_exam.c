@@ -31,6 +31,15 @@ static void test_a_partial_shortfall_does_not_hide_where_replies_stop(void **sta
 	port.round.sign[DP_SIGN_PROBE_SENT] = 1;
 	assert_int_equal(verdict_examine(&port, &no_route, now_ms).fault, FAULT_NO_ROUTE);
 
+	/* The window still has flows from before a firewall began to admit only SYNs. */
+	port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_ACCEPTED] = 1;
+	port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
+	port.past.repeats = 10;
+	assert_int_equal(verdict_examine(&port, &(struct verdict_exam){FOUND}, now_ms).fault,
+			 FAULT_BLOCKED);
+	port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_ACCEPTED] = 0;
+	port.past.repeats = 0;
+
 	/* One examination misses the half-open socket that the earlier ones have seen. */
 	port.silence = (struct verdict_silence){.findings = 2, .found = FAULT_REPLY_LOST};
 	port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
