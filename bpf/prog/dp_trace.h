@@ -204,7 +204,7 @@ static __always_inline void dp_trace_flows(struct dp_trace *t, const struct dp_p
 		l = dp_local_get(DP_TOKEN_SLOT(DP_BE_TOKEN(t->backend_word)));
 		use_count = DP_TOKEN_USE(DP_BE_TOKEN(t->backend_word));
 	}
-	if (!dp_slot_is(l, use_count))
+	if (!l || !dp_slot_is(l, use_count))
 		return;
 	t->steps |= DP_TRACE_LOCAL;
 	dp_addr_copy(t->local_addr, l->addr);

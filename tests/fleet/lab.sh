@@ -3,6 +3,7 @@
 # The fleet trial's lab. mesh.py writes one command on each line of stdin, and reads its output up to the line "exit CODE".
 # The lab ends with stdin.
 # shellcheck disable=SC2034,SC2317 # lab.sh reads the variables, and mesh.py calls the functions
+export LAB_CROWDED=1
 . tests/net/net.sh
 . tests/lab/paths.sh
 
