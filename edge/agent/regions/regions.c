@@ -15,6 +15,10 @@
 #include "edge/base/log.h"
 #include "gossip/crypto/keyring.h"
 
+#define FIRST_PINGS_MS 300U /* an idle peer gets two quick pings in this time */
+#define RESTART_MS                                                                                 \
+	30000U /* no node checks an unheard region's backends, so their health grows too old */
+
 #define NODE_NUM_BYTES 4
 #define SAY_SOON_MS 20	 /* changes come in bursts */
 #define SAY_EVERY_MS 250 /* own summaries, at most */
@@ -57,13 +61,30 @@ static enum gossip_state state_of(const struct agent_region *r, const struct nod
 	return is_down(r, id) ? GOSSIP_SUSPECT : GOSSIP_ALIVE;
 }
 
-/* Does traffic reach a node of that region through a relay? */
-static bool is_bypassed(const struct agent *a, const char *name)
+bool agent_region_is_bypassed(const struct agent *a, const char *name)
 {
 	for (const struct probed *p = a->view->probed; p; p = p->hh.next)
 		if (p->record.bypass.is_used && !strcmp(p->region, name))
 			return true;
 	return false;
+}
+
+/* Does traffic still reach a region whose gossip is silent? Either its own edged or those of the relays may be restarting. */
+static bool is_forwarding(const struct agent *a, const struct agent_region *r)
+{
+	uint64_t unheard_for_ms = agent_now_ms(a) - r->unheard_ms;
+
+	for (const struct probed *p = a->view->probed; p && unheard_for_ms < RESTART_MS;
+	     p = p->hh.next) {
+		const struct prober_peer *peer = &p->record;
+
+		if (strcmp(p->region, r->name) != 0 || !peer->life_ms || peer->tunnel.is_silent)
+			continue;
+		if (peer->life_ms >= r->unheard_ms ||
+		    unheard_for_ms < path_timeout_ms(&peer->tunnel) + FIRST_PINGS_MS)
+			return true;
+	}
+	return agent_region_is_bypassed(a, r->name);
 }
 
 /* ---- into the view */
@@ -152,7 +173,7 @@ void agent_regions_tick(struct agent *a)
 		struct agent_region *r = a->regions->r[i];
 		bool is_gone = r->is_dead && agent_region_is_gone(a, r->name);
 
-		if (r->is_unheard && !is_bypassed(a, r->name))
+		if (r->is_unheard && !is_forwarding(a, r))
 			judge_again(a, r->name);
 		if (is_gone != r->is_gone)
 			gossip_core_set_region_gone(a->core, r->name, is_gone);
@@ -347,7 +368,12 @@ void agent_regions_region(struct agent *a, const struct gossip_region *g)
 	if (!r)
 		return;
 	was = *r;
-	r->is_unheard = g->is_dead && !was.is_dead && is_bypassed(a, r->name);
+	if (!was.is_unheard)
+		r->unheard_ms = agent_now_ms(a);
+	r->is_unheard = g->is_dead && !was.is_dead && is_forwarding(a, r);
+	for (struct probed *p = a->view->probed; p; p = p->hh.next)
+		if (!strcmp(p->region, r->name))
+			p->is_region_unheard = r->is_unheard;
 	r->is_dead = g->is_dead && !r->is_unheard;
 	r->down_count = g->down_count < GOSSIP_DOWN_MAX ? g->down_count : GOSSIP_DOWN_MAX;
 	memcpy(r->down, g->down, sizeof(r->down));

@@ -11,7 +11,8 @@ struct agent_region {
 	struct summary *summary; /* in force, NULL = none came that could be read */
 	struct gossip_version version;
 	bool is_dead;
-	bool is_unheard; /* gossip calls it dead, but a bypass reaches it */
+	bool is_unheard;     /* gossip calls it dead, but pings reach it */
+	uint64_t unheard_ms; /* since when */
 	uint8_t down[GOSSIP_DOWN_MAX][4];
 	size_t down_count;
 	bool is_unstored;
@@ -58,5 +59,8 @@ void agent_regions_load(struct agent *a);
 /* Tells the core which regions are gone, and stores the summaries that are due. */
 void agent_regions_tick(struct agent *a);
 void agent_regions_store(struct agent *a, bool is_last);
+
+/* Does traffic reach a node of that region through a relay? */
+bool agent_region_is_bypassed(const struct agent *a, const char *name);
 
 #endif

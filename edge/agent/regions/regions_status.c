@@ -40,8 +40,13 @@ static void add_region(const struct agent *a, const struct gossip_region *g, str
 
 	if (g->is_dead && agent_region_is_gone(a, g->name))
 		return;
-	if (r && r->is_unheard)
+	if (r && r->is_unheard && agent_region_is_bypassed(a, g->name))
 		agent_region_cut_problem(l, a->cfg.self.region, g->name);
+	else if (r && r->is_unheard)
+		problem_add(l, PROBLEM_REGION_DEAD, PROBLEM_OF(.item = g->name),
+			    "no edged of region %s responds; its backends stay in use for up to 30 "
+			    "s, if its nodes answer pings",
+			    g->name);
 	else if (g->is_dead)
 		problem_add(l, PROBLEM_REGION_DEAD, PROBLEM_OF(.item = g->name),
 			    "region %s is dead for %llu s: none of its nodes responds, so its "

@@ -89,9 +89,10 @@ cut_nyc() { # its gossip with the others; its own, and packets of flows, go on
 		NFT
 	done
 }
+region_unheard() { cut_nyc && lab_wait 'gossip to miss nyc' 20 region_is dead && sleep 2 && from nyc-1 nyc-2; }
+ok 'a region whose gossip stops keeps its traffic for the time of a restart' region_unheard
 region_cut() {
-	cut_nyc || return 1
-	lab_wait 'sin answers' 20 from sin-1 && region_is dead || return 1
+	lab_wait 'sin answers' 50 from sin-1 && region_is dead || return 1
 	like "$(lab_ctl fra-1 status)" '*! region nyc is dead*'
 }
 ok 'a region nobody hears: its ways in are not used' region_cut
