@@ -83,7 +83,8 @@ class Case:
         self._start_holders(regions)
         began = time.monotonic()
         self.compared_until = began + COMPARED_S * self.has("app=one-way")
-        if self.has("slow_start=4s spill=80"):  # The first flows go to other regions.
+        # During a slow start, some flows go to a region that gets none afterwards.
+        if self.has("slow_start=4s spill=80") or self.has("slow_start=4s dial=fra:0"):
             time.sleep(WARM_S)
             began = time.monotonic()
         time.sleep(max(WARM_S, CLIENTS / self.streams[0].per_s))
