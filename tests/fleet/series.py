@@ -156,4 +156,6 @@ def run(services, until):
             if not before or after > before * 1.25 + slack:
                 raise Failure(f"a leak in {text}")
     for node in mesh.nodes:
-        mesh.lab(f"soon lab_ctl {node.name} verify")
+        # In the last release, this command can write outdated entries into the maps.
+        if node.name not in mesh.old:
+            mesh.lab(f"soon lab_ctl {node.name} verify")
