@@ -32,6 +32,10 @@ result_is() { soon grep -q lost "$LAB_DIR/$1" && is "$(tail -n 1 "$LAB_DIR/$1")"
 
 add_backends nyc-1
 for node in "${LAB_NODES[@]}"; do soon passing "$node" 2; done
+# A new mesh lists its backends before it has filled its maps.
+serves_in_nyc() { like "$(udp_whoami c "$1" 7000)" 'nyc-1 *'; } # VIP
+for node in "${LAB_NODES[@]}"; do soon grep -q 'agent ready' "$LAB_DIR/$node/edged.log"; done
+for vip in "${VIPS[@]}"; do ok "nyc serves $vip" soon serves_in_nyc "$vip"; done
 lab_kill nyc-1 edged KILL # Its kernel keeps forwarding, but nothing lists its flows.
 for node in ams-1 ams-2; do add_backends $node; done
 for node in ams-1 ams-2; do soon passing $node 6; done
