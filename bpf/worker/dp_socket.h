@@ -41,7 +41,7 @@ static __always_inline __u32 dp_socket_of_connection(struct __sk_buff *skb,
 	struct bpf_sock *sk = bpf_skc_lookup_tcp(skb, t, bytes, netns, 0);
 	__u32 state, device, found = DP_FLOW_HAD_SOCKET;
 	struct bpf_tcp_sock *tcp;
-	const __u8 *raw;
+	const __u8 *raw = 0;
 
 	if (!sk)
 		return DP_FLOW_LAPSED;
@@ -52,9 +52,9 @@ static __always_inline __u32 dp_socket_of_connection(struct __sk_buff *skb,
 	/* A reset may repeat the number of its sender's FIN. */
 	if (tcp && bpf_ntohl(*seq_be) + 1 - tcp->rcv_nxt > DP_QUEUED_MAX_BYTES)
 		found |= DP_SOCKET_OUT_OF_SEQUENCE;
-	/* close(2) shuts down both directions before it sends the FIN, and then shows FIN_WAIT2 as TIME_WAIT. */
-	raw = dp_shutdown_offset && state == BPF_TCP_FIN_WAIT1 ? (void *)bpf_skc_to_tcp_sock(sk)
-							       : 0;
+	/* close(2) shuts down both directions before it sends the FIN, and then usually shows FIN_WAIT2 as TIME_WAIT. */
+	if (dp_shutdown_offset && (state == BPF_TCP_FIN_WAIT1 || state == BPF_TCP_FIN_WAIT2))
+		raw = (void *)bpf_skc_to_tcp_sock(sk);
 	if (raw ? !(raw[dp_shutdown_offset] & DP_RCV_SHUTDOWN) : state == BPF_TCP_FIN_WAIT2)
 		found |= DP_FLOW_READING;
 	bpf_sk_release(sk);

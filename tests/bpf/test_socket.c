@@ -250,12 +250,18 @@ static void test_fin_when_the_application_still_reads_then_it_keeps_a_place(void
 {
 	static const struct {
 		bool is_reading, is_client_silent;
-	} rows[] = {{true, true}, {true, false}, {false, true}, {false, false}};
+		int linger_s; /* above 60 s, a closed socket stays in FIN_WAIT2 */
+	} rows[] = {{true, true, 60},
+		    {true, false, 60},
+		    {false, true, 60},
+		    {false, false, 60},
+		    {false, true, 120}};
 
 	for (g = guests; g < guests + 2; g++)
 		for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
 			int server = start_limited(state);
 
+			set_tcp(server, TCP_LINGER2, rows[i].linger_s);
 			assert_int_equal(
 				rows[i].is_reading ? shutdown(server, SHUT_WR) : close(server), 0);
 			assert_int_equal(read(client, &(char){0}, 1), 0);
