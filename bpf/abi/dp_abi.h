@@ -113,7 +113,7 @@ DP_ASSERT_SIZE(struct dp_svc, 64);
 #define DP_SVC_REJECT 512u     /* reject=on and no backend is usable: new flows are refused */
 #define DP_SVC_DISTANT 1024u   /* dp_distant has flows of it */
 #define DP_SVC_LISTED 2048U    /* other regions get no new flows of it, and have listed theirs */
-#define DP_SVC_LEFT 4096U      /* this region gets no new flows of it, and has listed its own */
+#define DP_SVC_LEFT 4096U      /* this region has lost rows to another, and has listed its flows */
 #define DP_SVC_LOAD 32768u     /* workers count dp_pulse.requests */
 
 enum dp_hash_policy {
@@ -606,8 +606,8 @@ enum dp_frag_where {
 	DP_FRAG_EDGE_OUT = 3,	/* worker -> edge */
 };
 struct dp_frag {
-	__u32 row;  /* EDGE_IN: as in dp_verdict; WORKER_IN: dp_hop.origin */
-	__u32 kind; /* EDGE_IN: enum dp_verdict_kind */
+	__u32 row; /* EDGE_IN: the backend; WORKER_IN: dp_hop.origin */
+	__u32 unused;
 	__u32 svc_idx;
 	__u32 slot;	/* WORKER_IN: dp_local slot */
 	__u32 node_idx; /* WORKER_IN: away_idx of the flow; WORKER_OUT: the edge it goes back to */
@@ -676,7 +676,8 @@ struct dp_copy {
 	__u32 from_idx, to_idx; /* the distant nodes that return it and get it; 0 = none */
 	__u32 token, edge_num;
 	__u16 segment_bytes; /* of each payload, if GRO has merged datagrams */
-	__u16 is_unmarked;   /* only a note has sent it on */
+	__u8 is_unmarked;    /* only a note has sent it on */
+	__u8 frag_head4; /* as in dp_pkt. If it is not 0, the payload is a fragment with its IP headers */
 };
 DP_ASSERT_SIZE(struct dp_copy, 60);
 

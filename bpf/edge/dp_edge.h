@@ -152,49 +152,33 @@ static __always_inline enum dp_step dp_edge(void *ctx, struct dp_work *w, enum d
 	reason = dp_pick(p, svc, self, &w->choice);
 	if (reason)
 		return DP_DROP(by, reason);
+	if (by != DP_BY_TRACE && DP_RARE(svc->flags & DP_SVC_LEFT))
+		dp_follow_lists(w);
 	/* What follows a first fragment has no ports. */
 	if (p->frag == DP_FRAG_FIRST && dp_frag_edge_note())
 		return DP_DROP(by, DP_R_FRAGMENT);
-	return DP_IS_ROW;
+	return w->choice.backend_idx ? DP_IS_ROW : DP_IS_BACKEND;
 }
 
 /* May this packet, or the one that this ICMP error quotes, belong to a flow on a backend that fails or drains? */
-static __always_inline int dp_edge_is_orphan(const struct dp_pkt *p, const struct dp_svc *svc,
-					     __u32 svc_idx)
+static __always_inline int dp_edge_is_orphan(const struct dp_work *w)
 {
-	struct dp_workers *workers;
+	struct dp_workers *workers = dp_workers_get(w->choice.svc_idx);
+	struct dp_svc *svc = dp_svc_get(w->choice.svc_idx);
 
-	if (p->frag || svc->hash == DP_HASH_PACKET)
+	if (!svc || !workers || w->pkt.frag || svc->hash == DP_HASH_PACKET)
 		return 0;
-	workers = dp_workers_get(svc_idx);
-	return workers && (dp_is_midstream(p) || dp_is_icmp(p) ||
-			   ((workers->flags & DP_WORKERS_DRAINED) && dp_is_ambiguous(p, svc)));
+	return dp_is_midstream(&w->pkt) || dp_is_icmp(&w->pkt) ||
+	       ((workers->flags & DP_WORKERS_DRAINED) && dp_is_ambiguous(&w->pkt, svc));
 }
 
-/* Is the packet an orphan, whose flow is first sought on the reachable and near nodes? The owner in dp_work.choice must be suspect,
- * or be in another region while a former owner lists the flow. */
+/* The owner in dp_work.choice is suspect. Is the packet an orphan, whose flow is first sought on the reachable nodes? */
 /* Work: reads choice, pkt. */
 __noinline int dp_edge_searches_first(struct dp_work *w)
 {
 	struct dp_workers *workers = w ? dp_workers_get(w->choice.svc_idx) : 0;
-	struct dp_svc *svc = w ? dp_svc_get(w->choice.svc_idx) : 0;
 
-	if (!svc || !workers)
-		return 0;
-	if (!dp_owner_is_suspect(&w->choice))
-		return (svc->flags & DP_SVC_LEFT) && !w->pkt.frag && dp_listers(w);
-	return (workers->flags & DP_WORKERS_SEARCH_FIRST) &&
-	       dp_edge_is_orphan(&w->pkt, svc, w->choice.svc_idx);
-}
-
-/* An orphan goes to this node as if it were a worker without the flow. */
-static __always_inline void dp_choose_self(struct dp_choice *c)
-{
-	struct dp_self *self = dp_self_get();
-
-	c->backend_word = DP_BE_WORD(DP_BE_UP, self ? self->node_idx : 0, DP_TOKEN_NONE);
-	c->backend_idx = 0;
-	c->prev_idx = 0;
+	return workers && (workers->flags & DP_WORKERS_SEARCH_FIRST) && dp_edge_is_orphan(w);
 }
 
 /* For a packet from a public interface: `out` of dp_edge(), unless that found no usable backend.
@@ -208,7 +192,7 @@ static __always_inline enum dp_step dp_edge_unserved(void *ctx, struct dp_work *
 	if (DP_OUT_REASON(out) != DP_R_NO_BACKEND)
 		return out;
 	svc = dp_svc_get(w->choice.svc_idx);
-	if (svc && by != DP_BY_TRACE && dp_edge_is_orphan(&w->pkt, svc, w->choice.svc_idx))
+	if (by != DP_BY_TRACE && dp_edge_is_orphan(w))
 		return by != DP_BY_TC ? DP_STOP(DP_R_LEFT_TO_TC, XDP_PASS) : DP_IS_ORPHAN;
 	if (by != DP_BY_TRACE)
 		dp_count_drop(w, 0);

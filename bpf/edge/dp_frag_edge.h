@@ -16,10 +16,7 @@ __noinline int dp_frag_edge_note(void)
 
 	if (!w)
 		return 1;
-	__builtin_memset(&w->frag, 0, sizeof(w->frag));
-	w->frag.kind = DP_VERDICT_BACKEND;
-	w->frag.row = w->choice.backend_idx;
-	w->frag.svc_idx = w->choice.svc_idx;
+	w->frag = (struct dp_frag){.row = w->choice.backend_idx, .svc_idx = w->choice.svc_idx};
 	return dp_frag_put(w, DP_FRAG_EDGE_IN) ? 1 : 0;
 }
 
@@ -41,9 +38,7 @@ __noinline enum dp_reason dp_frag_edge_in(void)
 	/* Where its first fragment went. */
 	if (!f->svc_idx)
 		return dp_pick_block(f->row, &w->choice);
-	return dp_backend_node(f->row, &w->choice) || dp_owner_is_suspect(&w->choice)
-		       ? 0
-		       : DP_R_NO_BACKEND;
+	return dp_choose_again(f->row, &w->choice) ? 0 : DP_R_NO_BACKEND;
 }
 
 /* Worker -> edge -> client, a fragment in dp_work.pkt; a first one is of a service of ours. DP_GO: send it out. Two workers

@@ -48,6 +48,23 @@ static __always_inline int dp_owner_is_suspect(const struct dp_choice *c)
 	return node && *(volatile __u32 *)&node->state >= DP_NODE_SUSPECT;
 }
 
+/* An orphan goes to this node as if it were a worker without the flow. */
+static __always_inline void dp_choose_self(struct dp_choice *c)
+{
+	struct dp_self *self = dp_self_get();
+
+	c->backend_word = DP_BE_WORD(DP_BE_UP, self ? self->node_idx : 0, DP_TOKEN_NONE);
+	c->backend_idx = c->prev_idx = 0;
+}
+
+/* Repeats the choice of XDP or of a first fragment. An orphan has backend 0. Returns 0 if the backend has failed since. */
+static __always_inline int dp_choose_again(__u32 backend_idx, struct dp_choice *c)
+{
+	if (!backend_idx)
+		dp_choose_self(c);
+	return !backend_idx || dp_backend_node(backend_idx, c) || dp_owner_is_suspect(c);
+}
+
 /* The first of a row's substitutes that can take packets, absolute; else with DP_SUBST_SUSPECT the first whose owner is suspect;
  * UINT32_MAX = none of them. Verified by itself, for all programs that choose. */
 #define DP_SUBST_SUSPECT (1u << 31)
@@ -177,9 +194,17 @@ __noinline __u32 dp_listers(const struct dp_work *w)
 	struct dp_svc *svc = w ? dp_svc_get(w->choice.svc_idx) : 0;
 	struct dp_self *self = dp_self_get();
 
-	if (!self || !svc || !(svc->flags & DP_SVC_DISTANT) || !dp_is_ambiguous(&w->pkt, svc))
+	if (!self || !svc || !(svc->flags & DP_SVC_DISTANT) ||
+	    !(dp_is_ambiguous(&w->pkt, svc) || dp_is_midstream(&w->pkt)))
 		return 0;
 	return dp_distant_owners(svc, w->choice.svc_idx, dp_packet_hash(&w->pkt, svc, self));
+}
+
+/* A listed flow becomes an orphan instead of going to another region, because its search begins in this one. */
+static __always_inline void dp_follow_lists(struct dp_work *w)
+{
+	if (dp_node_has(DP_BE_NODE(w->choice.backend_word), DP_NODE_ABROAD) && dp_listers(w))
+		dp_choose_self(&w->choice);
 }
 
 /* By the packet's own addresses and ports, as they stand. */

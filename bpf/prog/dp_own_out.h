@@ -97,13 +97,13 @@ static __always_inline int dp_own_is_plain(const struct dp_work *w, const struct
 					   dp_svc_on_port(vip, w->pkt.l4_proto, w->pkt.dport_be)));
 }
 
-/* Is this the packet of a connection that lives on a backend here, or that this node relays? */
-/* Work: reads pkt; changes fwd_key. */
+/* Is this the packet of a flow that lives on a backend here, or that this node relays? */
+/* Work: reads choice, pkt; changes fwd_key. */
 __noinline int dp_own_has_flow(void)
 {
 	struct dp_work *w = dp_work_get();
 
-	if (!w || w->pkt.frag || !dp_is_midstream(&w->pkt))
+	if (!w || !dp_edge_is_orphan(w))
 		return 0;
 	dp_fwd_key(&w->pkt, &w->fwd_key);
 	return !!dp_fwd_find(&w->fwd_key, 0);
@@ -151,14 +151,16 @@ __noinline enum dp_step dp_own_out(struct __sk_buff *skb, __u32 is_hairpin)
 		dp_choose_self(&w->choice);
 	if (is_hairpin && dp_alias_put(skb, w, 1))
 		return DP_STOP(DP_R_FLOW_PORT_CLASH, TC_ACT_SHOT);
-	/* A distant worker lists a caller's flow by its alias, which dp_pick() has not seen. */
-	if (is_hairpin && dp_listers(w))
+	/* A former owner lists a caller's flow by its alias, which dp_pick() has not seen. */
+	if (is_hairpin && dp_listers(w)) {
 		w->choice.prev_idx |= DP_PREV_MORE;
+		dp_follow_lists(w);
+	}
 	node = dp_node_get(DP_BE_NODE(w->choice.backend_word));
 	if (!node || ((node->flags & DP_NODE_FAR) && !(host->flags & DP_HOST_EDGE)))
 		return DP_IS_PASS;
 	if (node->flags & DP_NODE_SELF)
-		return dp_stop(dp_serve_here(w, self));
+		return dp_stop(dp_serve_here(w));
 	dp_stat_add(w->choice.svc_idx, w->choice.backend_idx, dp_packets(skb),
 		    skb->len - w->path.l2);
 	return dp_stop(dp_own_remote(skb, w, host, node));

@@ -35,17 +35,9 @@ static __always_inline enum dp_step dp_verdict_take(const struct dp_verdict *v, 
 		c->prev_idx = v->seq;
 		return DP_IS_ROW;
 	case DP_VERDICT_BACKEND:
-		return dp_backend_node(v->row, c) || dp_owner_is_suspect(c) ? DP_IS_BACKEND : DP_GO;
+		return dp_choose_again(v->row, c) ? DP_IS_BACKEND : DP_GO;
 	}
 	return DP_GO;
-}
-
-static __always_inline enum dp_end dp_pub_local(struct dp_work *w)
-{
-	struct dp_self *self = dp_self_get();
-
-	w->path = (struct dp_path){.l2 = DP_ETH_BYTES};
-	return self ? dp_serve_here(w, self) : DP_OUT(DP_R_NOT_READY, TC_ACT_SHOT);
 }
 
 /* The MTU that the client is told instead of having its packet forwarded, or 0. The sequence word comes and goes with the rows, so it
@@ -126,14 +118,15 @@ __noinline enum dp_end dp_pub_in_told(struct __sk_buff *skb, enum dp_step out,
 	} else if (rc) {
 		return DP_OUT(rc, TC_ACT_SHOT);
 	}
-	if (out == DP_IS_ROW &&
-	    ((w->choice.prev_idx & DP_PREV_MORE) || dp_owner_is_suspect(&w->choice)) &&
-	    dp_edge_searches_first(w))
+	if (out == DP_IS_ROW && dp_owner_is_suspect(&w->choice) && dp_edge_searches_first(w))
 		dp_choose_self(&w->choice);
 	node = dp_node_get(DP_BE_NODE(w->choice.backend_word));
 	if (!node)
 		return DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT);
-	return node->flags & DP_NODE_SELF ? dp_pub_local(w) : dp_pub_remote(skb, w);
+	if (!(node->flags & DP_NODE_SELF))
+		return dp_pub_remote(skb, w);
+	w->path = (struct dp_path){.l2 = DP_ETH_BYTES};
+	return dp_serve_here(w);
 }
 
 static __always_inline enum dp_end dp_pub_in_run(struct __sk_buff *skb)

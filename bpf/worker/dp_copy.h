@@ -15,24 +15,26 @@ static __always_inline int dp_copy_is_asking(const struct dp_work *w)
 {
 	struct dp_node *node = dp_node_get(w->wrap.node_idx);
 
-	return node && (node->flags & DP_NODE_ABROAD) &&
-	       !(DP_GRE_KEY_FLAGS(w->wrap.key) & (DP_GRE_F_FINAL | DP_GRE_F_TELL)) &&
-	       (dp_node_is_up(node) || !dp_flow_stays(w)) &&
+	if (!node || !(node->flags & DP_NODE_ABROAD) ||
+	    (DP_GRE_KEY_FLAGS(w->wrap.key) & (DP_GRE_F_FINAL | DP_GRE_F_TELL)))
+		return 0;
+	if (w->pkt.frag == DP_FRAG_LATER) /* it shows neither its service nor its flow */
+		return dp_node_is_up(node);
+	return (dp_node_is_up(node) || !dp_flow_stays(w)) &&
 	       !dp_former_has(dp_listers(w), node->node_num);
 }
 
-/* `step` is the result of dp_flow_in(). A distant edge's client depends on other regions anyway, so it gets no copy. */
+/* `step` says where the packet goes. A distant edge's client depends on other regions anyway, so it gets no copy. */
 /* Work: reads choice, part, tunnel, wrap; changes pkt. */
 __noinline int dp_copy_datagram(struct __sk_buff *skb, enum dp_step step)
 {
 	struct dp_work *w = dp_work_get();
 
-	if (!w || w->pkt.l4_proto != IPPROTO_UDP || w->pkt.frag ||
-	    dp_node_has(w->tunnel.edge_idx, DP_NODE_ABROAD))
+	if (!w || w->pkt.l4_proto == IPPROTO_TCP || dp_node_has(w->tunnel.edge_idx, DP_NODE_ABROAD))
 		return 0;
 	struct dp_copy *c = (void *)w->part.data;
 	const __u32 room = sizeof(w->part.data) - sizeof(*c);
-	__u32 at = w->pkt.l4_off + sizeof(struct udphdr);
+	__u32 at = w->pkt.frag ? w->pkt.l3_off : w->pkt.l4_off + sizeof(struct udphdr);
 	__u32 bytes = w->pkt.l3_off + w->pkt.l3_bytes - at;
 	int is_back = dp_node_has(w->tunnel.from_idx, DP_NODE_ABROAD) &&
 		      (dp_second_marks(w) & DP_GRE_F_FINAL);
@@ -41,12 +43,13 @@ __noinline int dp_copy_datagram(struct __sk_buff *skb, enum dp_step step)
 			      .token = DP_GRE_KEY_TOKEN(w->wrap.key),
 			      .edge_num = w->wrap.seq,
 			      .segment_bytes = skb->gso_size,
+			      .frag_head4 = w->pkt.frag ? w->pkt.frag_head4 : 0,
 			      .is_unmarked = !w->tunnel.seq && !dp_second_marks(w)};
 	dp_fwd_key(&w->pkt, &c->flow);
 	if (step == DP_IS_HOP && dp_copy_is_asking(w))
 		c->to_idx = w->wrap.node_idx;
 	if (!(c->from_idx | c->to_idx) || bytes > room ||
-	    (!dp_csum_is_verified(skb) && dp_csum_is_wrong(skb, &w->pkt)) ||
+	    (!w->pkt.frag && !dp_csum_is_verified(skb) && dp_csum_is_wrong(skb, &w->pkt)) ||
 	    (bytes && bpf_skb_load_bytes(skb, at, c + 1, dp_within(bytes, room))))
 		return 0;
 	return (int)bpf_ringbuf_output(&dp_copies, c, dp_within(sizeof(*c) + bytes, DP_PARTS_BYTES),

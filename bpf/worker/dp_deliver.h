@@ -158,10 +158,10 @@ __noinline enum dp_end dp_deliver(struct __sk_buff *skb, struct dp_work *w)
 }
 
 /* This node has chosen one of its own backends (dp_work.choice). The packet continues like one from another edge. */
-static __always_inline enum dp_end dp_serve_here(struct dp_work *w, const struct dp_self *self)
+static __always_inline enum dp_end dp_serve_here(struct dp_work *w)
 {
-	w->tunnel = (struct dp_tunnel){.from_idx = self->node_idx,
-				       .edge_idx = self->node_idx,
+	w->tunnel = (struct dp_tunnel){.from_idx = DP_BE_NODE(w->choice.backend_word),
+				       .edge_idx = DP_BE_NODE(w->choice.backend_word),
 				       .key = DP_GRE_KEY(0, DP_BE_TOKEN(w->choice.backend_word)),
 				       .seq = dp_second_seq(w)};
 	return DP_NEXT(DP_STAGE_REQUEST);
@@ -190,15 +190,13 @@ static __always_inline enum dp_step dp_deliver_where(struct __sk_buff *skb, stru
 	out = dp_has_outbound() ? dp_outbound_in(skb, w) : DP_IS_PASS;
 	if (out != DP_IS_PASS)
 		return out == DP_GO && w->pkt.frag ? dp_frag_worker_in() : out;
-	if (w->pkt.frag == DP_FRAG_LATER) {
-		out = dp_frag_worker_in();
-	} else if (dp_is_icmp(&w->pkt)) {
+	if (w->pkt.frag != DP_FRAG_LATER && dp_is_icmp(&w->pkt)) {
 		out = w->pkt.frag ? DP_STOP(DP_R_FRAGMENT, TC_ACT_SHOT) : dp_icmp_worker_in(skb);
 	} else {
-		out = dp_flow_in(skb);
+		out = w->pkt.frag == DP_FRAG_LATER ? dp_frag_worker_in() : dp_flow_in(skb);
 		if (DP_RARE(out == DP_IS_HOP || dp_second_marks(w)))
 			(void)dp_copy_datagram(skb, out);
-		if ((out == DP_GO || out == DP_IS_HOP) && w->pkt.frag) {
+		if ((out == DP_GO || out == DP_IS_HOP) && w->pkt.frag == DP_FRAG_FIRST) {
 			enum dp_step noted = dp_frag_worker_in();
 
 			out = noted == DP_GO ? out : noted;

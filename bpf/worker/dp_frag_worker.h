@@ -20,10 +20,8 @@ __noinline enum dp_step dp_frag_worker_in(void)
 	if (!w)
 		return DP_STOP(DP_R_FRAGMENT, TC_ACT_SHOT);
 	if (w->pkt.frag == DP_FRAG_FIRST) {
-		__builtin_memset(&w->frag, 0, sizeof(w->frag));
-		w->frag.slot = w->hop.slot;
-		w->frag.row = w->hop.origin;
-		w->frag.node_idx = w->hop.node_idx;
+		w->frag = (struct dp_frag){
+			.row = w->hop.origin, .slot = w->hop.slot, .node_idx = w->hop.node_idx};
 		return dp_frag_put(w, DP_FRAG_WORKER_IN) ? DP_STOP(DP_R_FRAGMENT, TC_ACT_SHOT)
 							 : DP_GO;
 	}
@@ -49,11 +47,9 @@ __noinline int dp_frag_worker_note(__u32 is_dropped)
 
 	if (!w)
 		return 1;
-	__builtin_memset(&w->frag, 0, sizeof(w->frag));
+	w->frag = (struct dp_frag){
+		.slot = w->back.slot, .node_idx = w->back.edge_idx, .drop = is_dropped};
 	dp_addr_copy(w->frag.vip, w->back.vip);
-	w->frag.node_idx = w->back.edge_idx;
-	w->frag.slot = w->back.slot;
-	w->frag.drop = is_dropped;
 	return dp_frag_put(w, DP_FRAG_WORKER_OUT) ? 1 : 0;
 }
 

@@ -62,9 +62,10 @@ static bool is_socket_over(struct walk *w, const struct dp_flow_rev_key *k,
 static void list_flow(struct census_list *l, const struct dp_flow_rev_key *k,
 		      const struct dp_flow_rev *r, const struct census_backend *b, bool is_assured)
 {
+	bool is_plain_tcp = k->l4_proto == IPPROTO_TCP && !b->is_by_source;
 	struct ip_addr vip;
 
-	if (!l->is_wanted || l->is_partial)
+	if (!l->is_wanted || l->is_partial || (is_plain_tcp && !l->has_plain_tcp))
 		return;
 	l->is_partial = l->count == CENSUS_FLOWS_MAX || !ARRAY_GROW(&l->flow, l->count, &l->room);
 	if (l->is_partial)
@@ -73,6 +74,7 @@ static void list_flow(struct census_list *l, const struct dp_flow_rev_key *k,
 	l->flow[l->count++] = (struct census_flow){
 		.slot = (uint16_t)r->slot,
 		.is_assured = is_assured,
+		.is_plain_tcp = is_plain_tcp,
 		.hash = (uint32_t)dp_flow_hash(l->seed,
 					       b->is_by_source ? DP_HASH_SOURCE : DP_HASH_5TUPLE,
 					       ip_is_v4(&vip) ? 4 : 6, k->client, r->vip,
@@ -104,8 +106,7 @@ static void count_entry(struct walk *w, const struct dp_flow_rev_key *k,
 		return;
 	is_open = dp_flow_is_open(is_tcp, r->state, is_assured, silent_s,
 				  is_tcp ? b->tcp_idle_s : b->udp_idle_s);
-	if (is_tcp ? is_open && b->is_by_source
-		   : silent_s <= (int32_t)dp_udp_idle_max_s(is_assured, b->udp_idle_s))
+	if (is_tcp ? is_open : silent_s <= (int32_t)dp_udp_idle_max_s(is_assured, b->udp_idle_s))
 		list_flow(&w->census->list, k, r, b, is_assured);
 	if (!is_open)
 		return;

@@ -24,10 +24,11 @@ struct census_backend {
 	uint32_t tcp, udp;
 };
 
-/* A flow to which a packet that looks like a new flow's may belong: a UDP flow, or any flow with hash=source. */
+/* A UDP flow or an open connection. */
 struct census_flow {
 	uint16_t slot;
 	bool is_assured;
+	bool is_plain_tcp; /* without hash=source, so its packets never look like a new flow's */
 	uint32_t hash;
 	uint32_t region; /* that of the edge by which it last entered; 0 = unknown */
 };
@@ -35,7 +36,7 @@ struct census_flow {
 
 struct census_list {
 	/* Set by the caller. */
-	bool is_wanted;
+	bool is_wanted, has_plain_tcp;
 	__u64 seed[2];
 	uint32_t region[DP_NODE_MAX]; /* by node index */
 	/* The result, sorted by slot and hash. The caller frees `flow`. */

@@ -49,22 +49,30 @@ static int path_prober_open(struct path_prober *p)
 }
 
 static int send_wrapped(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
-			const void *prefix, size_t prefix_bytes, const struct trace_flow *packet)
+			struct iovec prefix, const uint8_t *packet, size_t bytes)
 {
 	struct sockaddr_storage to; /* Linux accepts AF_INET on a socket for both families */
 	socklen_t len = ip_to_sockaddr(via, DP_PING_PORT, &to);
 	uint8_t buf[PREFIX_BYTES_MAX + TRACE_PACKET_MAX];
-	size_t bytes = 0;
 	int err = p->is_open ? 0 : path_prober_open(p);
 
-	if (!err)
-		err = trace_build_ip(packet, buf + prefix_bytes, &bytes);
 	if (err)
 		return err;
-	memcpy(buf, prefix, prefix_bytes);
-	bytes += prefix_bytes;
+	memcpy(buf, prefix.iov_base, prefix.iov_len);
+	memcpy(buf + prefix.iov_len, packet, bytes);
+	bytes += prefix.iov_len;
 	mapw_set_probe_cookie(m, p->cookie);
 	return sendto(p->fd, buf, bytes, 0, (struct sockaddr *)&to, len) < 0 ? -errno : 0;
+}
+
+static int send_probe(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
+		      uint32_t token, const struct trace_flow *probe)
+{
+	uint8_t packet[TRACE_PACKET_MAX];
+	size_t bytes;
+	int err = trace_build_ip(probe, packet, &bytes);
+
+	return err ?: send_wrapped(p, m, via, (struct iovec){&token, sizeof(token)}, packet, bytes);
 }
 
 int path_prober_send(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
@@ -74,16 +82,36 @@ int path_prober_send(struct path_prober *p, struct mapw *m, const struct ip_addr
 
 	if (probe.l4_proto == IPPROTO_UDP && probe.sport == DP_ARRIVAL_PORT)
 		probe.sport--;
-	return send_wrapped(p, m, via, &token, sizeof(token), &probe);
+	return send_probe(p, m, via, token, &probe);
 }
 
 int path_prober_resend(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
 		       const struct dp_copy *copy, const struct trace_flow *packet)
 {
-	const uint32_t prefix[] = {DP_GRE_KEY(DP_GRE_F_SECOND | DP_GRE_F_FINAL, copy->token),
-				   copy->edge_num};
+	uint32_t words[] = {DP_GRE_KEY(DP_GRE_F_SECOND | DP_GRE_F_FINAL, copy->token),
+			    copy->edge_num};
+	const struct iovec prefix = {words, sizeof(words)};
+	struct trace_uncut u = {.packet = packet->data,
+				.head_bytes = (size_t)copy->frag_head4 * 4,
+				.bytes = packet->data_bytes};
+	uint8_t whole[TRACE_PACKET_MAX], piece[TRACE_PACKET_MAX];
+	int err;
 
-	return send_wrapped(p, m, via, prefix, sizeof(prefix), packet);
+	if (!u.head_bytes) {
+		err = trace_build_ip(packet, whole, &u.bytes);
+		if (err)
+			return err;
+		u.packet = whole;
+		u.head_bytes = u.bytes - packet->data_bytes - sizeof(struct udphdr);
+	}
+	err = send_wrapped(p, m, via, prefix, u.packet, u.bytes);
+	if (err != -EMSGSIZE)
+		return err;
+	u.id = randombytes_random();
+	err = 0;
+	for (size_t at = 0; !err && u.head_bytes + at < u.bytes; at += TRACE_PIECE_BYTES)
+		err = send_wrapped(p, m, via, prefix, piece, trace_cut(&u, at, piece));
+	return err;
 }
 
 /* The socket is connected to the probes' source port, because netfilter's NAT hook cancels the assignment of a packet to a socket
@@ -148,7 +176,7 @@ int path_prober_send_arrival(struct path_prober *p, struct mapw *m, const struct
 	probe.data_bytes = sizeof(p->arrival);
 	probe.is_undeliverable = true;
 	before = arrived_bytes(p);
-	err = send_wrapped(p, m, via, &token, sizeof(token), &probe);
+	err = send_probe(p, m, via, token, &probe);
 	if (err || !packet->sport || arrived_bytes(p) > before)
 		return err;
 	/* The kernel silently drops an assigned packet that it should forward. An unassigned one causes the ICMP error. */

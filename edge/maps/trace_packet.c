@@ -9,6 +9,7 @@
 #include <netinet/tcp.h>
 #include <netinet/udp.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define TTL 64
 #define QUIC_SHORT 0x40	     /* a short header, and the bit that is always set */
@@ -145,4 +146,52 @@ int trace_build(const struct trace_flow *f, uint8_t ret_frame[TRACE_FRAME_MAX], 
 	memcpy(ret_frame + sizeof(eth), packet, bytes);
 	*ret_bytes = sizeof(eth) + bytes;
 	return 0;
+}
+
+static size_t put_fragment4(const struct trace_uncut *u, size_t at, size_t bytes, uint8_t *to)
+{
+	bool is_last = u->head_bytes + at + bytes == u->bytes;
+	struct iphdr ip;
+	uint16_t place;
+
+	memcpy(&ip, u->packet, sizeof(ip));
+	place = ntohs(ip.frag_off) & (IP_MF | IP_OFFMASK);
+	if (!place)
+		ip.id = (uint16_t)u->id;
+	ip.ihl = sizeof(ip) / 4;
+	ip.tot_len = htons((uint16_t)(sizeof(ip) + bytes));
+	ip.frag_off = htons((uint16_t)((place + at / 8) | (is_last ? 0 : IP_MF)));
+	ip.check = 0;
+	ip.check = csum_be(sum16(&ip, sizeof(ip), 0));
+	memcpy(to, &ip, sizeof(ip));
+	return sizeof(ip);
+}
+
+static size_t put_fragment6(const struct trace_uncut *u, size_t at, size_t bytes, uint8_t *to)
+{
+	struct ip6_frag frag = {.ip6f_ident = u->id};
+	struct ip6_hdr ip6;
+
+	memcpy(&ip6, u->packet, sizeof(ip6));
+	frag.ip6f_nxt = ip6.ip6_nxt;
+	if (u->head_bytes > sizeof(ip6))
+		memcpy(&frag, u->packet + u->head_bytes - sizeof(frag), sizeof(frag));
+	frag.ip6f_offlg = htons((uint16_t)(ntohs(frag.ip6f_offlg) + at));
+	if (u->head_bytes + at + bytes < u->bytes)
+		frag.ip6f_offlg |= IP6F_MORE_FRAG;
+	ip6.ip6_nxt = IPPROTO_FRAGMENT;
+	ip6.ip6_plen = htons((uint16_t)(sizeof(frag) + bytes));
+	memcpy(to, &ip6, sizeof(ip6));
+	memcpy(to + sizeof(ip6), &frag, sizeof(frag));
+	return sizeof(ip6) + sizeof(frag);
+}
+
+size_t trace_cut(const struct trace_uncut *u, size_t at, uint8_t ret_packet[TRACE_PACKET_MAX])
+{
+	size_t bytes = MIN(u->bytes - u->head_bytes - at, TRACE_PIECE_BYTES);
+	size_t head_bytes = u->packet[0] >> 4 == 4 ? put_fragment4(u, at, bytes, ret_packet)
+						   : put_fragment6(u, at, bytes, ret_packet);
+
+	memcpy(ret_packet + head_bytes, u->packet + u->head_bytes + at, bytes);
+	return head_bytes + bytes;
 }

@@ -14,7 +14,8 @@
 
 #define TRACE_CID_MAX 20 /* RFC 9000 */
 #define TRACE_FRAME_MAX 128
-#define TRACE_DATA_MAX 1472 /* fills an Ethernet frame */
+#define TRACE_DATA_MAX 9216    /* fills a jumbo frame */
+#define TRACE_PIECE_BYTES 1176 /* with two sets of headers, it fits the smallest MTU of IPv6 */
 #define TRACE_PACKET_MAX (40 + 8 + TRACE_DATA_MAX + 1)
 
 struct trace_flow {
@@ -38,5 +39,14 @@ int trace_build(const struct trace_flow *f, uint8_t ret_frame[TRACE_FRAME_MAX], 
 /* The same without the Ethernet header. */
 int trace_build_ip(const struct trace_flow *f, uint8_t ret_packet[TRACE_PACKET_MAX],
 		   size_t *ret_bytes);
+
+/* A result of trace_build_ip(), or a fragment that the BPF programs have parsed. */
+struct trace_uncut {
+	const uint8_t *packet;
+	size_t head_bytes, bytes; /* of its IP headers, and in all */
+	uint32_t id;		  /* for a packet that is no fragment yet */
+};
+/* Builds the fragment with up to TRACE_PIECE_BYTES from the offset `at` behind the headers. Returns its size. */
+size_t trace_cut(const struct trace_uncut *u, size_t at, uint8_t ret_packet[TRACE_PACKET_MAX]);
 
 #endif

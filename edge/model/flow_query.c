@@ -19,6 +19,7 @@ static void pack_query(struct model_packer *p, const struct flow_message *m)
 		return;
 	model_pack_key_uint(p, "s", m->scope);
 	model_pack_key_uint(p, "e", m->is_assured_only);
+	model_pack_key_uint(p, "n", m->has_plain_tcp);
 	model_pack_key_uint(p, "f", m->first_hash);
 	model_pack_key_uint(p, "l", m->last_hash);
 }
@@ -55,7 +56,7 @@ int flow_message_encode(const struct flow_message *m, uint8_t *buf, size_t cap)
 {
 	struct model_packer p;
 
-	model_pack_begin(&p, buf, cap, m->is_reply ? 4u + m->is_list : m->scope ? 8 : 4);
+	model_pack_begin(&p, buf, cap, m->is_reply ? 4u + m->is_list : m->scope ? 9 : 4);
 	if (m->is_reply)
 		pack_reply(&p, m);
 	else
@@ -123,6 +124,7 @@ int flow_message_decode(const uint8_t *buf, size_t len, struct flow_message *ret
 		MODEL_OTHER("t", m, read_tokens),
 		MODEL_UINT("s", m.scope, FLOW_OF_ALL_REGIONS),
 		MODEL_UINT("e", m.is_assured_only, 1),
+		MODEL_UINT("n", m.has_plain_tcp, 1),
 		MODEL_UINT("f", m.first_hash, UINT32_MAX),
 		MODEL_UINT("l", m.last_hash, UINT32_MAX),
 		MODEL_UINT("p", m.is_pending, 1),

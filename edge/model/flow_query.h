@@ -34,6 +34,7 @@ struct flow_message {
 	char drain[FLOW_QUERY_DRAIN_MAX]; /* key of an override record, or "" */
 	uint8_t scope;			  /* enum flow_scope */
 	bool is_assured_only;
+	bool has_plain_tcp; /* the list should include connections without hash=source */
 	uint32_t first_hash, last_hash; /* the range to list */
 	/* Of a reply. */
 	bool is_pending; /* the flow table is being walked: ask again */

@@ -39,27 +39,36 @@ static bool has_owner(const struct route_view *view, const struct route_entry *e
 	return false;
 }
 
+/* Does the region of this near backend send new flows to other regions? */
+static bool is_left(const struct route_view *view, const struct route_entry *e,
+		    const struct route_choice *c)
+{
+	return c->cut_pct[ROUTE_BY_DIAL] || c->cut_pct[ROUTE_BY_OVERFLOW] ||
+	       c->cut_pct[ROUTE_BY_SPILL] || !has_owner(view, e, true);
+}
+
 bool plan_is_distant(const struct route_view *view, const struct route_entry *e,
 		     const struct route_choice *c, uint32_t nodes)
 {
 	struct plan_loser loser = plan_loser_of(view, &view->backend[c->backend_idx]);
 
-	return c->why != ROUTE_OTHER_FAMILY && loser.bits && !(loser.bits & ~nodes) &&
-	       !(loser.is_near && has_owner(view, e, true));
+	if (c->why == ROUTE_OTHER_FAMILY || !loser.bits || (loser.bits & ~nodes))
+		return false;
+	return loser.is_near ? is_left(view, e, c)
+			     : searches_for_new_flows(&view->service[e->service_idx]);
 }
 
-/* Those of the nodes that are in this region and still serve their flows, although all owners are in other regions. */
+/* Those of the nodes that are in this region, and still serve flows whose rows have moved to other regions. */
 static uint32_t left_behind(const struct route_view *view, const struct route_entry *e,
 			    uint32_t nodes)
 {
 	uint32_t left = 0;
 
-	if (!nodes || has_owner(view, e, true))
-		return 0;
-	for (const struct route_choice *c = e->choice; c < e->choice + e->choice_count; c++) {
+	for (const struct route_choice *c = e->choice; nodes && c < e->choice + e->choice_count;
+	     c++) {
 		struct plan_loser loser = plan_loser_of(view, &view->backend[c->backend_idx]);
 
-		if (loser.is_near && !(loser.bits & ~nodes))
+		if (loser.is_near && plan_is_distant(view, e, c, nodes))
 			left |= loser.bits;
 	}
 	return left;
@@ -68,7 +77,8 @@ static uint32_t left_behind(const struct route_view *view, const struct route_en
 static bool has_distant(const struct route_view *view, const struct route_entry *e, uint32_t nodes)
 {
 	for (size_t i = 0; nodes && i < e->choice_count; i++)
-		if (plan_is_distant(view, e, &e->choice[i], nodes))
+		if (!plan_is_near(view, route_node_of(view, &e->choice[i])) &&
+		    plan_is_distant(view, e, &e->choice[i], nodes))
 			return true;
 	return false;
 }
@@ -82,7 +92,8 @@ static uint32_t reached_nodes(const struct plan_work *w, const struct route_entr
 	     c++) {
 		const struct route_node *n = route_node_of(w->view, c);
 
-		if (plan_is_distant(w->view, e, c, nodes) && route_node_is_reached(n))
+		if (!plan_is_near(w->view, n) && plan_is_distant(w->view, e, c, nodes) &&
+		    route_node_is_reached(n))
 			reached |= dp_former_bits(plan_node_num(&n->id));
 	}
 	return reached;
@@ -127,7 +138,7 @@ void plan_distant_expect(struct plan_state *s, uint32_t nodes, uint64_t now_ms)
 		struct plan_distant *d = &s->svc[i].distant;
 
 		if (!d->changed_ms)
-			continue; /* the service has no table, or seeks no new flows */
+			continue; /* the service has no table, or has hash=packet */
 		d->shift.nodes = nodes | (is_shifting(d, now_ms) ? d->shift.nodes : 0);
 		d->shift.begun_ms = d->changed_ms = d->ask_ms = now_ms;
 	}
@@ -137,9 +148,9 @@ void plan_distant_follow(const struct plan_work *w, const struct route_entry *e,
 			 const struct plan_svc_ent *old, struct plan_svc_ent *next)
 {
 	struct plan_distant *d = &next->distant;
-	uint32_t reached;
+	uint32_t reached, left;
 
-	if (!next->rows || !searches_for_new_flows(&w->view->service[e->service_idx]))
+	if (!next->rows || w->view->service[e->service_idx].hash == DP_HASH_PACKET)
 		return;
 	if (old && old->rows == next->rows && old->distant.changed_ms) {
 		*d = old->distant;
@@ -156,15 +167,16 @@ void plan_distant_follow(const struct plan_work *w, const struct route_entry *e,
 			d->sought = 0;
 	}
 	d->is_any_named = has_distant(w->view, e, d->sought);
-	d->is_waiting = d->listed && (next->value.flags & DP_SVC_UDP_STAY) &&
+	left = left_behind(w->view, e, d->listed);
+	d->is_waiting = d->listed && !left && (next->value.flags & DP_SVC_UDP_STAY) &&
 			!has_distant(w->view, e, d->listed | d->sought) &&
 			route_entry_has_node(w->view, e, route_node_is_silent);
 	d->has_lists |= d->is_waiting && old && old->distant.has_lists;
-	if (d->is_waiting || has_distant(w->view, e, d->listed))
+	if (d->is_waiting || left || has_distant(w->view, e, d->listed))
 		next->value.flags |= DP_SVC_DISTANT;
 	else
 		d->listed = 0;
-	if (left_behind(w->view, e, d->listed))
+	if (left)
 		next->value.flags |= DP_SVC_LEFT;
 	if (d->has_lists && d->listed && !has_owner(w->view, e, false))
 		next->value.flags |= DP_SVC_LISTED;
@@ -249,7 +261,8 @@ struct plan_question plan_distant_ask(struct plan_state *s, const struct route_v
 							 : MIN(wait_ms, ASK_OFTEN_MS);
 	}
 	d->ask_ms = now_ms + wait_ms;
-	if (!d->is_any_named && (now_ms - d->changed_ms) / 1000 >= plan_formers_s(service))
+	if (!d->is_any_named && !(svc->value.flags & DP_SVC_LEFT) &&
+	    (now_ms - d->changed_ms) / 1000 >= plan_formers_s(service))
 		d->listed = 0;
 	else if (d->is_waiting)
 		d->is_asked = false;

@@ -26,8 +26,8 @@
  *           removed may have relayed older flows: then the row names all its earlier owners in this region again.
  * Distant   a new flow must not depend on another region. The caller asks the previous and former owners in other regions to list
  *           their flows, and writes those to dp_distant. The rows then forget these owners. A list is renewed until it is empty,
- *           or for as long as the rows would have kept its node. If all owners are in other regions, this region's former owners
- *           list their flows instead, so that the edge finds those without the detour.
+ *           or for as long as the rows would have kept its node. If rows move to other regions, this region's former owners
+ *           list their flows too, so that the edge finds those without the detour.
  * Cost      O(nodes + backends + services + rows) per diff; plan_update() for what changed alone
  * Memory    heap; sorted arrays. Threads: the caller's
  */

@@ -133,9 +133,22 @@ for name, damage in {
 path_fault("cut-relay-restarted", CUT, paths.relays_restarted(), **WITH_BYPASS)
 # The routes return up to 2.5 s after the undrain.
 # With hash=source, the clients of the drained period stay in the distant region.
-for name, pause_s in {"cut-at-undrain": 0.1, "cut-after-undrain": 4.5}.items():
-    needs = f"regions=3|4 hash!=source {DRAINABLE} {LOCAL}"
+for name, pause_s, regions in (
+    ("cut-at-undrain", 0.1, "3|4"),
+    ("cut-after-undrain", 4.5, "3|4"),
+    ("cut-after-undrain-without-bypass", 4.5, "2"),
+):
+    needs = f"regions={regions} hash!=source {DRAINABLE} {LOCAL}"
     path_fault(name, paths.recently_undrained(pause_s), CUT, needs=needs)
+# New flows cross the cut until it is bypassed, but the established ones stay at home.
+path_fault(
+    "cut-while-drained",
+    paths.backends_drained(),
+    CUT,
+    needs=f"regions=3|4 {DRAINABLE} {LOCAL}",
+    outage_s=paths.DRAINED_S + BYPASS_S,
+    is_change=True,
+)
 
 # A lossy path is bypassed only after about 10 s, so only local services are judged.
 path_fault("lossy", paths.cut("lab_cut_path fra nyc 40"), needs=f"regions!=1 {LOCAL}")

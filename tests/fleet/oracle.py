@@ -304,7 +304,9 @@ class Oracle:
             # An edge that is cut off sees all other nodes fail, and obeys the policy.
             if self._is_cut() and self.has("on_failure=reset"):
                 causes += [victim.failing for victim in self.broken]
-            if not is_final and not mishap.what.startswith("moved"):
+            is_spared = self.has("variant=regions-cut-while-drained")
+            is_spared &= backend.node.region == HOME
+            if not (is_final or is_spared or mishap.what.startswith("moved")):
                 causes.append(self.service.outages)
                 if self._is_cut() or self._awaits_bypass(mishap, backend):
                     continue

@@ -46,6 +46,13 @@ def region_drained(backend, *options):
 
 
 @step
+def backends_drained(backend):
+    with region_drained("--backends-only")(backend):
+        time.sleep(DRAINED_S)
+        yield
+
+
+@step
 def recently_undrained(backend, pause_s):
     with region_drained()(backend):
         time.sleep(DRAINED_S)

@@ -22,6 +22,7 @@ struct distant_backend {
 	struct node_id node;
 	uint32_t token, svc_idx;
 	enum flow_scope scope;
+	bool is_near;
 	bool is_arrival; /* as in struct plan_question */
 };
 
@@ -160,6 +161,7 @@ static void fill_query(const struct distant_request *what, struct survey_query *
 	q->node = what->backend->node;
 	q->message.scope = (uint8_t)what->backend->scope;
 	q->message.is_assured_only = what->is_assured_only;
+	q->message.has_plain_tcp = what->backend->is_near;
 	q->message.first_hash = what->first_hash;
 	q->message.last_hash = what->last_hash;
 	q->message.token_count = what->backend_count;
@@ -235,6 +237,8 @@ static void add_backends(struct distant_round *r, const struct route_entry *en)
 				.token = v->backend[c->backend_idx].backend.token,
 				.svc_idx =
 					plan_svc_idx(a->maps->plan, s->name, en->family, en->part),
+				.is_near = !strcmp(route_node_of(v, c)->node.region,
+						   a->cfg.self.region),
 				.is_arrival = q.is_arrival,
 				.scope = q.is_about_all_regions ? FLOW_OF_ALL_REGIONS
 								: FLOW_OF_ASKERS_REGION};

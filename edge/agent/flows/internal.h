@@ -10,6 +10,7 @@ struct agent_census {
 	struct census_work *running, *last; /* either may be NULL */
 	uint64_t next_ms;		    /* no walk begins earlier */
 	uint64_t list_until_ms;		    /* walks list the flows until then */
+	uint64_t tcp_until_ms;		    /* and all connections until then */
 };
 
 struct agent_surveys {

@@ -114,6 +114,7 @@ static void describe_list(const struct agent *a, struct census_list *list)
 	const struct route_view *v = &a->world->view;
 
 	list->is_wanted = true;
+	list->has_plain_tcp = agent_now_ms(a) < a->flows->census.tcp_until_ms;
 	memcpy(list->seed, a->maps->self_written.seed, sizeof(list->seed));
 	for (size_t i = 0; a->maps->plan && i < v->node_count; i++)
 		list->region[plan_node_idx(a->maps->plan, &v->node[i].id) % DP_NODE_MAX] =
@@ -189,6 +190,7 @@ static struct flow_count list_slot(const struct census_list *l, uint32_t slot, u
 		bool is_foreign = region && f[i].region && f[i].region != region;
 
 		if ((is_foreign && query->scope == FLOW_OF_ASKERS_REGION) ||
+		    (f[i].is_plain_tcp && !query->has_plain_tcp) ||
 		    (query->is_assured_only && !f[i].is_assured))
 			continue;
 		count.tcp |= is_foreign && f[i].is_assured;
@@ -221,7 +223,7 @@ static bool list_flows(const struct agent *a, const struct node_id *asker,
 			continue;
 		}
 		l = &a->flows->census.last->census.list;
-		if (!l->is_wanted)
+		if (!l->is_wanted || (query->has_plain_tcp && !l->has_plain_tcp))
 			return false;
 		r->count[i] = l->is_partial ? (struct flow_count){0}
 					    : list_slot(l, slot, region, query, r);
@@ -348,6 +350,8 @@ void agent_flows_reply(struct agent *a, const struct node_id *asker,
 	}
 	if (query->scope && !query->drain[0]) {
 		a->flows->census.list_until_ms = agent_now_ms(a) + KEEP_LIST_MS;
+		if (query->has_plain_tcp)
+			a->flows->census.tcp_until_ms = a->flows->census.list_until_ms;
 		r.is_pending = r.is_pending || !list_flows(a, asker, query, &r);
 	}
 	if (r.is_pending) {

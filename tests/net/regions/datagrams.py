@@ -15,6 +15,7 @@ import zlib
 PORT = 7000
 INTERVAL_S, PATIENCE_S = 0.02, 10
 UDP_SEGMENT = 103
+SIZES = [0], [33], [1252], [1452], [4001], [100, 100, 41]
 
 
 def receipt(address, payload):
@@ -25,7 +26,7 @@ def serve(name):
     server = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)
     server.bind(("::", PORT))
     while True:
-        payload, client = server.recvfrom(2000)
+        payload, client = server.recvfrom(9000)
         server.sendto(f"{name} {receipt(client, payload)}".encode(), client)
 
 
@@ -40,7 +41,8 @@ class Client:
         family = socket.AF_INET6 if ":" in address else socket.AF_INET
         flow = socket.socket(family, socket.SOCK_DGRAM)
         flow.connect((address, PORT))
-        flow.setsockopt(socket.SOL_UDP, UDP_SEGMENT, sizes[0])
+        if len(sizes) > 1:
+            flow.setsockopt(socket.SOL_UDP, UDP_SEGMENT, sizes[0])
         payloads = [os.urandom(size) for size in sizes]
         for payload in payloads:
             self.waiting[receipt(flow.getsockname(), payload)] = time.monotonic()
@@ -59,7 +61,7 @@ class Client:
 
 def ask(stop_file, *addresses):
     client = Client()
-    flows = itertools.product(addresses, ([0], [33], [1252], [100, 100, 41]))
+    flows = itertools.product(addresses, SIZES)
     for number, (address, sizes) in enumerate(itertools.cycle(flows)):
         if os.path.exists(stop_file):
             break

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # A drain moves clients to another region's edge, and the undrain moves them back. UDP sessions and clients of hash=source keep their backend.
-# Long: each of five changes waits for the lists of flows
+# Long: each of four changes waits for the lists of flows
 . tests/net/net.sh
 VIP=198.51.100.1
 lab_up
@@ -82,16 +82,4 @@ for option in --edge-only ''; do
 	follow 100 ams-1
 	ok '... and they stay there after the undrain' gives ask 'nyc / nyc'
 done
-
-# A new connection of the client passes nyc with a few packets. Each of the 20 sessions would add one.
-spares_nyc() {
-	local before
-	before=$(counter nyc-2 passed_on)
-	gives ask 'ams / ams' && [ $(($(counter nyc-2 passed_on) - before)) -lt 20 ]
-}
-ok 'control: new flows are served in ams' soon gives begin 'ams / ams'
-lab_ctl ams-1 region drain ams --backends-only >/dev/null
-serves_in_nyc() { is "$(udp_whoami c $VIP 7000)" nyc; }
-ok '... and in nyc after a drain of the backends' soon serves_in_nyc
-ok "ams's sessions do not depend on the path to nyc" soon spares_nyc
 tap_end

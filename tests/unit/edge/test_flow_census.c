@@ -184,6 +184,13 @@ static void test_take_when_a_new_flow_could_be_taken_for_one_then_it_is_listed(v
 								vip.b, 3, 4, rows[i].l4_proto));
 		}
 		free(l->flow);
+		if (rows[i].l4_proto == IPPROTO_TCP && !rows[i].state) {
+			*l = (struct census_list){.is_wanted = true, .has_plain_tcp = true};
+			take();
+			assert_int_equal(l->count, 1);
+			assert_int_equal(l->flow->is_plain_tcp, !backend->is_by_source);
+			free(l->flow);
+		}
 		(void)bpf_map_delete_elem(census->rev_fd, &k);
 	}
 }
