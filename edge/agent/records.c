@@ -25,8 +25,7 @@ static void on_health(struct agent *a, const struct applied *done)
 {
 	if (done->change == AGENT_SAME)
 		return;
-	if (done->change != AGENT_CHANGED)
-		agent_propagation_health(a, done);
+	agent_propagation_health(a, done);
 	if (done->change == AGENT_URGENT &&
 	    agent_maps_backend_down(a, &done->record->writer, done->key))
 		agent_propagation_word(a, done->record);

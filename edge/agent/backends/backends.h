@@ -43,6 +43,7 @@ struct own_backend {
 	char *way_text;		     /* why there is no way to it; may be NULL */
 	uint64_t detected_ns;	     /* when its health last changed: the signal's own time */
 	uint64_t published_ns;	     /* when that was published */
+	uint64_t changed_seq;	     /* of the record that did so */
 	struct check_result checked; /* the check's latest report */
 	struct watch *watch;
 	bool is_process_gone;

@@ -167,7 +167,7 @@ struct report_change *report_change_new(struct reports *r, uint32_t generation, 
 
 	memset(c, 0, sizeof(*c));
 	c->generation = generation;
-	c->seq = seq;
+	c->seq = c->later_seq = seq;
 	c->born_us = born_us;
 	c->said_us = said_us;
 	return c;
@@ -176,8 +176,8 @@ struct report_change *report_change_new(struct reports *r, uint32_t generation, 
 struct report_change *report_change_find(struct reports *r, uint32_t generation, uint64_t seq)
 {
 	for (size_t i = 0; i < REPORT_CHANGES_MAX; i++)
-		if (r->change[i].seq == seq && r->change[i].generation == generation &&
-		    r->change[i].born_us)
+		if ((r->change[i].seq == seq || r->change[i].later_seq == seq) &&
+		    r->change[i].generation == generation && r->change[i].born_us)
 			return &r->change[i];
 	return NULL;
 }

@@ -80,8 +80,11 @@ int report_decode(const uint8_t *buf, size_t len, struct report_msg *ret_msg); /
 struct report_change {
 	uint32_t generation;
 	uint64_t seq, born_us, said_us;
-	bool is_summed; /* what came of it has been said */
-	uint32_t count; /* edges heard of; may exceed what is kept */
+	uint64_t
+		later_seq; /* of the last record with the same state; an edge that lost `seq` reports this one */
+	uint64_t named_seq; /* a later_seq that an edge has reported; 0 = none */
+	bool is_summed;	    /* what came of it has been said */
+	uint32_t count;	    /* edges heard of; may exceed what is kept */
 	struct report_edge {
 		uint32_t number;
 		uint32_t most_us, least_us;

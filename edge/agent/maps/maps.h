@@ -199,7 +199,7 @@ void agent_transit_problems(const struct agent *a, struct problem_list *l);
 /* ---- propagation.c */
 /* A record changed something; health is told of by agent_propagation_health(). */
 void agent_propagation_fact(struct agent *a, const struct applied *done);
-/* It changed the state of a backend. */
+/* A health record has changed. Only a new state is an event. */
 void agent_propagation_health(struct agent *a, const struct applied *done);
 void agent_propagation_word(struct agent *a, const struct record *r); /* its word is in the map */
 void agent_propagation_written(struct agent *a); /* all that has been heard is */

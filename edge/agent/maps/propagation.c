@@ -49,17 +49,38 @@ void agent_propagation_fact(struct agent *a, const struct applied *done)
 
 /* ---- changes of health */
 
+static void follow_own(struct agent *a, const struct applied *done)
+{
+	const struct record *r = done->record;
+	struct own_backend *o =
+		node_id_cmp(&r->writer, &a->self) ? NULL : agent_own_find(a, done->key);
+	struct report_change *c;
+
+	if (!o || !o->detected_ns || o->published_ns < o->detected_ns)
+		return;
+	if (done->change != AGENT_CHANGED) {
+		o->changed_seq = r->seq;
+		(void)report_change_new(a->reports, (uint32_t)r->generation, r->seq,
+					o->detected_ns / 1000, o->published_ns / 1000);
+	}
+	c = report_change_find(a->reports, (uint32_t)r->generation, o->changed_seq);
+	if (c)
+		c->later_seq = r->seq;
+}
+
 void agent_propagation_health(struct agent *a, const struct applied *done)
 {
 	const struct record *r = done->record;
 	const char *key = done->key;
 	struct model_health health = agent_health_find(a, &r->writer, key);
 	const char *state = route_health_text(health.state);
-	const struct own_backend *o;
 	struct report_heard *h;
 	struct report_event *e;
 
 	if (!a->loop) /* what the store remembers is no news */
+		return;
+	follow_own(a, done);
+	if (done->change == AGENT_CHANGED)
 		return;
 	h = &a->maps->propagation.heard[a->maps->propagation.heard_count++ % REPORT_HEARD_MAX];
 	*h = (struct report_heard){.origin = plan_node_num(&r->writer),
@@ -76,10 +97,6 @@ void agent_propagation_health(struct agent *a, const struct applied *done)
 	e->origin = h->origin;
 	e->generation = h->generation;
 	e->record_seq = h->seq;
-	o = node_id_cmp(&r->writer, &a->self) ? NULL : agent_own_find(a, key);
-	if (o && o->detected_ns && o->published_ns >= o->detected_ns)
-		(void)report_change_new(a->reports, h->generation, h->seq, o->detected_ns / 1000,
-					o->published_ns / 1000);
 }
 
 static void update_event(struct agent *a, const struct report_change *c)
@@ -94,9 +111,16 @@ static void update_event(struct agent *a, const struct report_change *c)
 static void told(struct agent *a, uint32_t edge, const struct report_told *t)
 {
 	struct report_change *c = report_change_find(a->reports, t->generation, t->seq);
+	uint32_t edges = c ? c->count : 0;
 
-	if (c && report_change_told(c, edge, t, now_us()))
-		update_event(a, c);
+	if (!c || !report_change_told(c, edge, t, now_us()))
+		return;
+	update_event(a, c);
+	if (t->seq != c->seq)
+		c->named_seq = t->seq;
+	if (c->is_summed && c->count > edges &&
+	    edges < SAMPLE) /* the published sum lacks this edge */
+		a->maps->propagation.tell_due_ms = agent_now_ms(a);
 }
 
 static struct report_told told_of(const struct report_heard *h, uint64_t now)
@@ -201,6 +225,10 @@ static void fill_msg(const struct agent *a, struct report_msg *m)
 		*o = (struct report_own){.generation = c->generation, .seq = c->seq};
 		report_change_sum(c, &o->sum);
 		m->own_count++;
+		if (c->named_seq && m->own_count < REPORT_SUMS_MAX) {
+			m->own[m->own_count] = *o;
+			m->own[m->own_count++].seq = c->named_seq;
+		}
 	}
 }
 

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Passive signals: a backend that dies under load is left long before its check's period is over, and comes back by
 # its check; what a client can do (knock at closed ports, send errors) takes nobody out; the last one is never taken out.
-# Long: it kills six servers under load
+# Long: it kills seven servers under load
 . tests/net/net.sh
 
 VIP=198.51.100.53 RANGE=198.51.100.54 VIP6=2001:db8:100::53
@@ -79,6 +79,25 @@ ok '  and failing' is_health "$A6" 'failing *'
 ok '  its check brings it back' back "$A6" a-udp fra-2 7001
 ok 'a TCP server is killed' dies tcp $VIP 7002 a-tcp
 ok '  and failing' is_health "$T4" 'failing *'
+reach() { # NODE: what it knows of how the last failure of that server reached the three edges
+	lab_ctl "$1" --json events | jq --arg w "${T4#*/}" '[.events[]|select(.kind=="health" and .what==$w and (.text|startswith("failing")))]|last.reach' |
+		tee "$LAB_DIR/reach"
+	jq -e '.edges==3 and .p50_us>0 and .p50_us<=.p99_us and (.slowest|startswith("fra-"))' "$LAB_DIR/reach"
+}
+# An edge that loses the first datagram hears of the failure only while it lasts.
+ok '  the owner knows when it was in the maps of all edges' soon reach fra-2
+jq -r '"# in all maps: p50 \(.p50_us/1000) ms, p99 \(.p99_us/1000) ms, slowest \(.slowest)"' "$LAB_DIR/reach"
+speed_limit '  which took less than a second' jq -e '.p99_us < 1000000' "$LAB_DIR/reach"
+ok '  and tells the others' soon reach fra-1
+ok '  its check brings it back' back "$T4" a-tcp fra-2 7002
+dies_unheard() {
+	soon all_hear_passing || return 1
+	lab_in fra-3 nft 'table inet deaf { chain in { type filter hook input priority 0; udp dport 7946 drop; }; }' &&
+		ask tcp $VIP 7002 "$(<"$LAB_DIR/app-a-tcp.pid")" && lab_in fra-3 nft delete table inet deaf && soon is_health "$T4" 'failing *'
+}
+all_hear_passing() { for n in fra-1 fra-3; do like "$(lab_ctl $n --json backend show "$T4" | jq -r '.backends[0].health')" passing || return 1; done; }
+ok 'it dies again, while an edge loses all gossip' dies_unheard
+ok "  that edge hears the check's confirmation, and is counted" eval 'soon reach fra-2 && soon reach fra-3'
 ok '  its check brings it back' back "$T4" a-tcp fra-2 7002
 ok 'a TCP server in a container is killed' dies tcp $VIP 7002 box
 ok '  and failing' is_health "$BOX4" 'failing *'
@@ -86,14 +105,6 @@ ok '  its check brings it back' back "$BOX4" box fra-3-box 7002
 ok 'the same over IPv6' dies tcp $VIP6 7002 box
 ok '  its check brings it back' back "$BOX6" box fra-3-box 7002
 
-reach() { # NODE: what it knows of how the failure of a TCP server reached the three edges
-	lab_ctl "$1" --json events | jq -e --arg w "tcp/$(lab_addr4 fra-2):7002" '[.events[]|select(.kind=="health" and .what==$w and (.text|startswith("failing")))]
-		|last.reach|select(.edges==3 and .p50_us>0 and .p50_us<=.p99_us and (.slowest|startswith("fra-")))' >"$LAB_DIR/reach"
-}
-ok 'the owner knows when it was in the maps of all edges' lab_wait 'reports' 5 reach fra-2
-jq -r '"# in all maps: p50 \(.p50_us/1000) ms, p99 \(.p99_us/1000) ms, slowest \(.slowest)"' "$LAB_DIR/reach"
-speed_limit '  which took less than a second' jq -e '.p99_us < 1000000' "$LAB_DIR/reach"
-ok '  and tells the others' lab_wait 'its summary' 5 reach fra-1
 follows() { grep -q 'reach .*applied by 3 edges' "$LAB_DIR/follow"; }
 follow() {
 	lab_ctl fra-1 events --follow >"$LAB_DIR/follow" 2>&1 &
