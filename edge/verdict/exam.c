@@ -141,6 +141,18 @@ static bool has_send_errors(const struct verdict_port *p, const struct verdict_e
 	return x->send_errors && 2 * x->send_errors >= udp_requests(p, x);
 }
 
+void verdict_note_send_errors(struct verdict_port *p, int64_t count, uint64_t since_ms,
+			      uint64_t now_ms)
+{
+	const struct verdict_exam x = {.send_errors = (uint64_t)MAX(count, 0)};
+	bool is_same_silence = p->silence.since_ms && p->silence.since_ms <= since_ms;
+
+	if (is_same_silence && p->round.sign[DP_SIGN_OPENED] && has_send_errors(p, &x)) {
+		p->past.stop = FAULT_REPLY_LOST;
+		p->past.stop_ms = now_ms;
+	}
+}
+
 /* Only "time exceeded" answers an arrival probe: a NAT rule takes the requests past the socket. */
 static bool is_forwarded(const struct verdict_port *p, const struct verdict_exam *x)
 {

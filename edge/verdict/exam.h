@@ -38,6 +38,10 @@ struct verdict_exam {
 
 struct verdict_finding verdict_examine(const struct verdict_port *p, const struct verdict_exam *x,
 				       uint64_t now_ms);
+/* Rare requests can all come between examinations. Call this before verdict_port_exam_begin(), with the host's send errors since
+ * the previous examination began at `since_ms`. They can only name the hop of a later finding. */
+void verdict_note_send_errors(struct verdict_port *p, int64_t count, uint64_t since_ms,
+			      uint64_t now_ms);
 /* The port has just refused this client. Of the facts, only those of the first group are needed. */
 struct verdict_finding verdict_refusal(const struct verdict_port *p, const struct verdict_exam *x,
 				       const struct ip_addr *client);

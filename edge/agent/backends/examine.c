@@ -244,6 +244,12 @@ static void exam_begin(struct own_backend *o, struct own_port *p, uint64_t now_m
 				.silence_ms = r->silence.since_ms,
 				.seq = randombytes_random()};
 	x->socket = inspect(o, p, &x->before);
+	if (r->l4_proto == IPPROTO_UDP && !o->way.ifindex && x->socket == VERDICT_SOCKET_FOUND) {
+		verdict_note_send_errors(r, (int64_t)(x->before.send_errors - p->send_errors),
+					 p->send_errors_ms, now_ms);
+		p->send_errors = x->before.send_errors;
+		p->send_errors_ms = now_ms;
+	}
 	verdict_port_exam_begin(r, now_ms);
 	/* If only strangers go unserved, their address tells an allow list from a mute application. */
 	if (r->l4_proto == IPPROTO_UDP && !r->share.served && !r->share.is_witnessed &&

@@ -23,6 +23,8 @@ struct own_port {
 	uint8_t trial_pct;	  /* likewise, verdict_port_trial_pct() */
 	uint64_t next_refusal_ms; /* refusals are ignored until then */
 	uint16_t exam_sport;	  /* of the latest examination */
+	uint64_t send_errors;	  /* the host's counter at the start of an examination */
+	uint64_t send_errors_ms;  /* when that was; 0 = never */
 	struct port_exam {
 		uint64_t began_ms, end_ms;
 		uint64_t silence_ms; /* the start of the silence that it is about */

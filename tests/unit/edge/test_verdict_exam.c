@@ -264,6 +264,38 @@ static void test_an_earlier_examination_names_the_hop_of_a_host_without_requests
 	assert_int_equal(verdict_examine(&port, &idle, now_ms).fault, FAULT_MUTE);
 }
 
+static void test_send_errors_between_examinations_name_the_hop(void **state)
+{
+	static const struct {
+		const char *name;
+		uint32_t flows;
+		int errors;
+		uint64_t ago_ms;
+		enum fault want;
+	} rows[] = {
+		{"a lost reply", 1, 1, 1000, FAULT_REPLY_LOST},
+		{"no error", 1, 0, 1000, FAULT_MUTE},
+		{"only answers to probes", 1, -1, 1000, FAULT_MUTE},
+		{"too few errors", 3, 1, 1000, FAULT_MUTE},
+		{"errors without a flow", 0, 1, 1000, FAULT_MUTE},
+		{"errors from before the silence", 1, 1, 9000, FAULT_MUTE},
+	};
+	const struct scene silent = {.traits = UDP | NO_PROBES | STRANGER, .exam = {ARRIVES}};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		begin(UDP);
+		for (unsigned ms = 0; ms < 5000; ms += STEP_MS)
+			step(&silent, true);
+		add_busy_sibling();
+		port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_REQUEST] = rows[i].flows;
+		verdict_note_send_errors(&port, rows[i].errors, now_ms - rows[i].ago_ms, now_ms);
+		verdict_port_exam_begin(&port, now_ms);
+		if (verdict_examine(&port, &silent.exam, now_ms).fault != rows[i].want)
+			fail_msg("%s", rows[i].name);
+	}
+}
+
 static void test_a_last_poll_amid_junk_is_not_lost_by_another_applications_errors(void **state)
 {
 	const struct scene poll = {.traits = UDP | NO_PROBES, .exam = {ARRIVES}};
@@ -537,6 +569,7 @@ int main(void)
 			test_an_earlier_examination_names_the_hop_of_a_container_without_requests),
 		cmocka_unit_test(
 			test_an_earlier_examination_names_the_hop_of_a_host_without_requests),
+		cmocka_unit_test(test_send_errors_between_examinations_name_the_hop),
 		cmocka_unit_test(test_the_flows_of_a_failed_sibling_do_not_count_as_added_junk),
 		cmocka_unit_test(test_one_burst_of_clients_does_not_set_the_expected_rate),
 		cmocka_unit_test(
