@@ -31,6 +31,9 @@ NEXT_PORT = "{protocol}/{next_port}"
 OTHER_PROTOCOL = "{other_protocol}/{port}"
 REQUEST = "{protocol} dport {port}"
 REPLY = "{protocol} sport {port}"
+# The target of a relay has the same port, on the loopback address.
+OWN_REQUEST = "{nft_ip} daddr != {loopback} " + REQUEST
+OWN_REPLY = "{nft_ip} saddr != {loopback} " + REPLY
 VIP_REPLY = "{protocol} sport {vip_port}"
 DETOUR_S = 10  # A worker has this long to bypass its own broken routes.
 ALONE = "scope=one second=none"
@@ -137,7 +140,7 @@ DROP_INPUT = nft(APP, "input", f"iif != lo {REQUEST} drop")
 fault("input-drop", "worker", DROP_INPUT)
 fault("input-drop-one-port", "worker", DROP_INPUT, ports=(PORT, NEXT_PORT))
 fault("input-drop-one-protocol", "worker", DROP_INPUT, ports=(PORT, OTHER_PROTOCOL))
-fault("input-drop-new", "worker", nft(APP, "input", f"{REQUEST} ct state new drop"))
+fault("input-drop-new", "worker", nft(APP, "input", f"{OWN_REQUEST} ct state new drop"))
 fault(
     "input-admits-only-syn",
     "worker",
@@ -148,16 +151,16 @@ fault("input-reject", "worker", nft(APP, "input", f"iif != lo {REQUEST} reject")
 fault(
     "input-prohibit",
     "worker",
-    nft(APP, "input", f"{REQUEST} reject with icmpx admin-prohibited"),
+    nft(APP, "input", f"{OWN_REQUEST} reject with icmpx admin-prohibited"),
 )
 fault(
     "input-reset",
     "worker",
-    nft(APP, "input", f"{REQUEST} reject with tcp reset"),
+    nft(APP, "input", f"{OWN_REQUEST} reject with tcp reset"),
     ends=True,
     needs="protocol=tcp",
 )
-fault("prerouting-drop", "worker", nft(APP, "prerouting", f"{REQUEST} drop"))
+fault("prerouting-drop", "worker", nft(APP, "prerouting", f"{OWN_REQUEST} drop"))
 fault(
     "prerouting-stale-dnat",
     "worker",
@@ -228,8 +231,6 @@ fault(
 # ---- From the socket back to the tunnel
 
 fault("output-drop", "way_back", nft(APP, "output", f"oif != lo {REPLY} drop"))
-# The target of a relay has the same port, on the loopback address.
-OWN_REPLY = "{nft_ip} saddr != {loopback} " + REPLY
 fault("output-reject", "way_back", nft(APP, "output", f"{OWN_REPLY} reject"))
 fault("postrouting-drop", "way_back", nft(APP, "postrouting", f"{OWN_REPLY} drop"))
 # Linux ends a connection after 8 s in which its device drops all segments and the peer
