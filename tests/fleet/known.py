@@ -4,12 +4,26 @@
 import collections
 import re
 
+from mesh import EDGE
+
 # A case for which `applies` is true may have errors that begin with the `pattern`.
 Known = collections.namedtuple("Known", "text pattern applies")
 
 
 def has_old_worker(case):
     return any(b.node.name in case.mesh.old for b in case.service.backends.values())
+
+
+def retest_gets_all_rows(case):
+    """An edge of the last release cannot give a retest a part of its region's flows."""
+    if EDGE not in case.mesh.old or case.fault.group or case.fault.hits_all:
+        return False
+    others = [b for b in case.service.present() if b not in case.victims]
+    peers = {b.node.region for b in others if b.role != "standby"}
+    return any(
+        fault.hops and not fault.is_certain and b.node.region not in peers
+        for b, fault in case.victims.items()
+    )
 
 
 KNOWN = [
@@ -30,6 +44,18 @@ KNOWN = [
             (fault.ends or fault.is_certain) and not b.can_restart
             for b, fault in case.victims.items()
         ),
+    ),
+    Known(
+        "an edge of the last release can drop a datagram when a retest fails",
+        r"promise 12: a udp flow of \S+ broke \(no reply\)",
+        lambda case: case.has("app=long") and retest_gets_all_rows(case),
+    ),
+    Known(
+        "a worker of the last release takes unanswered noise for overload",
+        r"recovery: \S+ gets no clients",
+        lambda case: case.noise
+        and not case.has("balance=default overflow=default")
+        and any(b.node.name in case.mesh.old for b in case.victims),
     ),
 ]
 
