@@ -6,7 +6,8 @@
 #include <sys/param.h>
 #include <uthash.h>
 
-#define PINGS_KNOWN 64 /* by struct path */
+#define EDGE_LAG_MS 2000 /* an edge notices a cut at most this much later than its worker */
+#define PINGS_KNOWN 64	 /* by struct path */
 #define PINGS_BEFORE                                                                               \
 	3 /* gossip can ask for two pings between a datagram and the reading of its copy */
 
@@ -57,6 +58,9 @@ bool resend_keep(struct resender *r, struct resend_queue *q, const struct prober
 	if (!d->copy.is_unmarked)
 		q->searching_until_ms = now_ms + RESEND_AGE_MS;
 	if (now_ms >= q->searching_until_ms)
+		return true;
+	/* Only an edge's word sends a datagram to such a peer. That edge has noticed the repair first. */
+	if (q->unreached_ms && now_ms >= q->unreached_ms + EDGE_LAG_MS)
 		return true;
 	if (e) {
 		e->count++;
@@ -109,6 +113,7 @@ void resend_step(struct resender *r, struct resend_queue *q, const struct prober
 	struct resend_entry *e, *next;
 	uint32_t sent = 0;
 
+	q->unreached_ms = is_reached ? 0 : q->unreached_ms ?: now_ms;
 	HASH_ITER(hh, q->entry, e, next)
 	{
 		/* The newest datagrams may still return, whatever the pings have shown. */

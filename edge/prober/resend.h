@@ -25,6 +25,7 @@ struct resend_datagram {
 struct resend_queue {
 	struct resend_entry *entry; /* by id, oldest first */
 	uint64_t searching_until_ms;
+	uint64_t unreached_ms; /* since when the peer is not reached; 0 = it is */
 };
 
 /* What all queues share. The caller sets every field. */

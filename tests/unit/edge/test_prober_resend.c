@@ -81,6 +81,8 @@ static void test_resend_when_the_path_fails_then_only_missing_datagrams_are_sent
 	} rows[] = {
 		{"a cut", "d--x", 1},
 		{"the cut ends with its verdict", "--dxr", 0},
+		{"the edge notices the cut later", "--xd", 1},
+		{"the edge notices the repair first", "--xzd", 0},
 		{"a bypass", "d--3+", 1},
 		{"another relay", "3+d--4", 1},
 		{"a brief outage", "d--++", 1},
