@@ -108,6 +108,13 @@ static void update_event(struct agent *a, const struct report_change *c)
 		report_change_sum(c, &e->sum);
 }
 
+/* A record that only rides on probes can miss a node. In a small mesh, sending it to all costs little. */
+static void publish_sum(struct agent *a)
+{
+	a->maps->propagation.tell_due_ms = agent_now_ms(a);
+	a->maps->propagation.is_tell_urgent |= a->world->view.node_count <= SAMPLE;
+}
+
 static void told(struct agent *a, uint32_t edge, const struct report_told *t)
 {
 	struct report_change *c = report_change_find(a->reports, t->generation, t->seq);
@@ -120,7 +127,7 @@ static void told(struct agent *a, uint32_t edge, const struct report_told *t)
 		c->named_seq = t->seq;
 	if (c->is_summed && c->count > edges &&
 	    edges < SAMPLE) /* the published sum lacks this edge */
-		a->maps->propagation.tell_due_ms = agent_now_ms(a);
+		publish_sum(a);
 }
 
 static struct report_told told_of(const struct report_heard *h, uint64_t now)
@@ -318,8 +325,7 @@ void agent_propagation_tick(struct agent *a)
 		struct report_event copy = *e;
 
 		say_sum(a, &copy, &sum);
-		if (!p->tell_due_ms)
-			p->tell_due_ms = now;
+		publish_sum(a);
 	}
 	if (p->tell_due_ms && p->tell_due_ms <= now && p->told_ms + TELL_MS <= now)
 		tell(a);

@@ -21,9 +21,9 @@ serve a-range fra-2 7100
 serve b-range fra-3 7100
 lab_start_all
 
-# The checks alone would take between one and two minutes.
+# The checks alone would take ten minutes.
 declare_all() {
-	local slow=interval=60s,timeout=1s
+	local slow=interval=10m,timeout=1s
 	lab_ctl fra-1 service add udp --vip $VIP --vip $VIP6 --port udp/7001 >/dev/null || return 1
 	lab_ctl fra-1 service add tcp --vip $VIP --vip $VIP6 --port tcp/7002 >/dev/null || return 1
 	lab_ctl fra-1 service add range --vip $RANGE --port tcp/7100-7199 >/dev/null || return 1
@@ -43,7 +43,7 @@ all_answer() {
 	asks udp $VIP 7001 && asks udp $VIP6 7001 && asks tcp $VIP 7002 && asks tcp $VIP6 7002 && asks tcp $RANGE 7100
 }
 asks() { lab_in c "$OUT/lab/failprobe" "$@" 5 1 2>/dev/null | grep -q ' lost 0 '; } # KIND ADDRESS PORT
-ok 'UDP and TCP services, with checks of a minute' declare_all
+ok 'UDP and TCP services, with rare checks' declare_all
 
 health() { # SPEC: its health and why, as the edge knows it
 	lab_ctl fra-1 --json backend show "$1" | jq -r '.backends[0]|.health+" "+.why'
