@@ -144,21 +144,22 @@ __noinline enum dp_step dp_handover(void)
 	struct dp_work *w = dp_work_get();
 	enum dp_limit_answer answer;
 	struct dp_pulse *pulse;
+	int is_client_here;
 
 	if (!w)
 		return DP_IS_FULL;
 	dp_handover_prepare(w);
-	/* A client of hash=source must not reach a second backend. */
-	if (dp_affinity_where() == DP_AFFINITY_HERE) {
+	is_client_here = dp_affinity_where() == DP_AFFINITY_HERE;
+	if (is_client_here || !dp_is_handover(w)) {
 		answer = dp_handover_ask(w);
-		return answer > DP_ALL_RESERVED ? dp_limit_refuse(w->hop.slot, answer) : DP_GO;
-	}
-	if (!dp_is_handover(w)) {
-		answer = dp_handover_ask(w);
-		if (answer == DP_HAS_ROOM)
+		if (answer == DP_HAS_ROOM || (is_client_here && answer == DP_ALL_RESERVED))
 			return DP_GO;
-		if (answer == DP_CLIENT_FULL)
+		/* A client of hash=source with an assured flow must not reach a second backend. */
+		if (answer == DP_CLIENT_FULL ||
+		    (is_client_here && dp_fwd_assured(&w->affinity_key)))
 			return dp_limit_refuse(w->hop.slot, answer);
+		if (is_client_here)
+			dp_young_del(&w->affinity_key, DP_YOUNG_FWD);
 		pulse = dp_pulse_get(w->hop.slot);
 		if (pulse)
 			__sync_fetch_and_add(&pulse->limit.full, 1);

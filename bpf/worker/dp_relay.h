@@ -247,11 +247,10 @@ __noinline enum dp_step dp_second_miss(__u32 is_orphan)
 	return dp_hop_to(w, node_idx, DP_GRE_F_SECOND | DP_GRE_F_FINAL, DP_R_PASSED_ON);
 }
 
-/* A later fragment, whose first one went to that node. DP_IS_HOP, or the end. */
+/* A later fragment, whose first one went to that node. DP_IS_HOP, or the end. A declined offer returns to its sender, so its
+ * fragments may too. DP_FRAG_FOLLOWERS_MAX ends any circle. */
 static __always_inline enum dp_step dp_second_frag(struct dp_work *w, __u32 node_idx)
 {
-	if ((dp_second_marks(w) & DP_GRE_F_FINAL) && node_idx == w->tunnel.from_idx)
-		return DP_STOP(DP_R_FRAG_NO_FIRST, TC_ACT_SHOT);
 	/* From an edge, or back from a candidate while the first fragment is at the next one. */
 	if (dp_second_marks(w) != DP_GRE_F_SECOND)
 		return dp_hop_to(w, node_idx, DP_GRE_F_SECOND, DP_R_PASSED_ON);

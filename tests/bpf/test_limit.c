@@ -145,6 +145,29 @@ static void test_handover_when_all_decline_then_refused(void **state)
 	}
 }
 
+static void test_source_when_its_backend_fills_then_only_assured_clients_stay(void **state)
+{
+	FOR_UDP(c)
+	{
+		uint32_t idx = svc_of(c);
+		struct dp_svc svc;
+
+		start(state, c, 1, 0);
+		open_flow(c, 3000); /* holds the place, but binds no client yet */
+		assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_svc"), &idx, &svc), 0);
+		svc.hash = DP_HASH_SOURCE;
+		bf_put_many(b, "dp_svc", &idx, &svc, 1);
+		set_siblings(c, 1, 1, 100);
+		set_limits(c, 2, 0);
+		half_open(c, 3001);
+		set_limits(c, 1, 0);
+		expect_offer(c, from_edge(c, 3001, 0), c->prev, 1);
+		set_limits(c, 2, 0);
+		open_flow(c, 3002);
+		client_sends(c, 3003, 0, false);
+	}
+}
+
 static void test_handover_when_overflow_is_25_then_every_fourth_flow_leaves(void **state)
 {
 	const struct cell *c = &cells[1];
@@ -351,6 +374,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_flow_when_unconfirmed_then_it_has_no_place),
+		cmocka_unit_test(test_source_when_its_backend_fills_then_only_assured_clients_stay),
 		cmocka_unit_test(test_handover_when_all_decline_then_refused),
 		cmocka_unit_test(test_handover_when_overflow_is_25_then_every_fourth_flow_leaves),
 		cmocka_unit_test(test_offer_when_drained_reserved_or_full_then_declined),

@@ -255,7 +255,13 @@ static void test_second_when_fragments_then_they_stay_together(void **state)
 		back.pkt.frag_mtu = 1280;
 		back.pkt.frag_id = 77;
 		back.pkt.frag_no = 1;
-		expect_shot(b, &back, DP_R_FRAG_NO_FIRST, "later one before the first is back");
+		bf_run(b, BF_MESH_IN, &back, &out);
+		bf_expect_reason(b, DP_R_PASSED_ON, "a later one follows the first to its sender");
+		for (int followers = 2; followers < 64; followers++) {
+			bf_run(b, BF_MESH_IN, &back, &out);
+			bf_expect_reason(b, DP_R_PASSED_ON, "it circles");
+		}
+		expect_shot(b, &back, DP_R_FRAG_TOO_MANY, "the circle ends");
 		back.pkt.frag_no = 0;
 		bf_run(b, BF_MESH_IN, &back, &out);
 		assert_int_equal(out.retval, ACT_REDIRECT);
