@@ -144,6 +144,15 @@ void plan_distant_expect(struct plan_state *s, uint32_t nodes, uint64_t now_ms)
 	}
 }
 
+/* A full backend hands flows over to nodes that no row names. */
+static bool has_limit(const struct route_view *view, const struct route_entry *e)
+{
+	for (const struct route_choice *c = e->choice; c < e->choice + e->choice_count; c++)
+		if (view->backend[c->backend_idx].backend.intake.max_conns)
+			return true;
+	return false;
+}
+
 void plan_distant_follow(const struct plan_work *w, const struct route_entry *e,
 			 const struct plan_svc_ent *old, struct plan_svc_ent *next)
 {
@@ -167,6 +176,8 @@ void plan_distant_follow(const struct plan_work *w, const struct route_entry *e,
 			d->sought = 0;
 	}
 	d->is_any_named = has_distant(w->view, e, d->sought);
+	if (has_limit(w->view, e) && has_owner(w->view, e, true) && has_owner(w->view, e, false))
+		d->listed |= left_behind(w->view, e, UINT32_MAX);
 	left = left_behind(w->view, e, d->listed);
 	d->is_waiting = d->listed && !left && (next->value.flags & DP_SVC_UDP_STAY) &&
 			!has_distant(w->view, e, d->listed | d->sought) &&
@@ -221,15 +232,6 @@ bool plan_distant_is_due(const struct plan_state *s, uint64_t now_ms)
 	return false;
 }
 
-/* A full backend hands flows over to nodes that no row names. */
-static bool has_limit(const struct route_view *view, const struct route_entry *e)
-{
-	for (const struct route_choice *c = e->choice; c < e->choice + e->choice_count; c++)
-		if (view->backend[c->backend_idx].backend.intake.max_conns)
-			return true;
-	return false;
-}
-
 struct plan_question plan_distant_ask(struct plan_state *s, const struct route_view *view,
 				      const struct route_entry *e, uint64_t now_ms,
 				      uint64_t announced_ms)
@@ -260,6 +262,8 @@ struct plan_question plan_distant_ask(struct plan_state *s, const struct route_v
 		wait_ms = now_ms < begun_ms + ARRIVAL_MS ? ASK_ARRIVAL_MS
 							 : MIN(wait_ms, ASK_OFTEN_MS);
 	}
+	if ((svc->value.flags & DP_SVC_LEFT) && has_limit(view, e))
+		wait_ms = MIN(wait_ms, ASK_OFTEN_MS);
 	d->ask_ms = now_ms + wait_ms;
 	if (!d->is_any_named && !(svc->value.flags & DP_SVC_LEFT) &&
 	    (now_ms - d->changed_ms) / 1000 >= plan_formers_s(service))
@@ -293,7 +297,9 @@ bool plan_distant_answer(struct plan_state *s, const uint32_t listed[DP_SVC_MAX]
 			continue;
 		d->is_asked = false;
 		d->is_answered = d->is_any_named;
-		d->listed = listed[svc->idx];
+		/* A near node that has not replied is asked again. */
+		d->listed &= svc->value.flags & DP_SVC_LEFT ? unlisted[svc->idx] : 0;
+		d->listed |= listed[svc->idx];
 		d->unlisted = unlisted[svc->idx];
 		d->has_lists |= d->reached && !(d->reached & ~d->listed);
 		if (!d->is_answered && !d->listed == !(svc->value.flags & DP_SVC_DISTANT))

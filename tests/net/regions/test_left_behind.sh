@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # A dial and a drain send the new flows of ams to nyc. The flows that stay in ams do not pass nyc, so a cut cannot disturb them.
+# Long: it waits until nyc counts as dead
 . tests/net/net.sh
 . tests/lab/paths.sh
 VIP=198.51.100.1
@@ -59,7 +60,12 @@ for name in "${CALLERS[@]}"; do ok "... and so are those of the caller $name" st
 ok 'a dial sends most new flows to nyc' eval 'dial 20 && soon serves_in nyc'
 for name in "${CALLERS[@]}"; do ok "... but no packet of the caller $name" soon spares_nyc "$name"; done
 ok 'the dial is turned back' eval 'dial 100 && soon serves_in ams'
-ok 'a drain of the backends sends new flows to nyc' eval 'lab_ctl ams-1 region drain ams --backends-only && soon serves_in nyc'
+lab_kill ams-2 edged KILL
+lab_ctl ams-1 region drain ams --backends-only >/dev/null
+soon eval 'is "$(udp_whoami c $VIP 7001)" nyc'
+lab_ctl ams-1 backend list --wide >/dev/null # It waits in vain for ams-2, as the first query for a list does.
+lab_start ams-2 edged
+ok 'a drain of the backends sends new flows to nyc, although a worker was restarting' soon serves_in nyc
 for name in "${CALLERS[@]}"; do ok "... but no packet of the caller $name" soon spares_nyc "$name"; done
 lab_separate ams nyc
 for name in "${CALLERS[@]}"; do ok "the caller $name loses nothing as a cut begins" stays "$name"; done

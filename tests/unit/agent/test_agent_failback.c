@@ -266,6 +266,33 @@ static void test_drain_when_it_deserts_another_region_then_its_flows_are_listed(
 	node_stop(*state);
 }
 
+/* A full backend in nyc may hand flows back at any time. */
+static void test_dial_when_a_backend_has_a_limit_then_empty_local_lists_are_renewed(void **state)
+{
+	static const uint32_t none[DP_SVC_MAX];
+	struct model_backend limited = backend("dns", "10.80.0.1", 54);
+	const char *policy[] = {"dial=r1:30"};
+	struct agent *a;
+
+	serve_locally(*state);
+	a = current->agent;
+	limited.intake.max_conns = 2;
+	add_backend(&limited, 0, "");
+	answer.is_in = false;
+	agent_service_set(a, "dns", policy, 1, on_answer, NULL);
+	expect(0, "");
+	for (int round = 0; round < 20; round++) {
+		assert_true(has_flag(DP_SVC_LEFT));
+		now_ms += 5000;
+		assert_true(plan_distant_ask(a->maps->plan, &a->world->view,
+					     a->world->routes->entry, now_ms, 0)
+				    .nodes);
+		(void)plan_distant_answer(a->maps->plan, none, none);
+		agent_invalidate(a, AGENT_ROUTES, AGENT_SOON);
+	}
+	node_stop(*state);
+}
+
 static bool attracts_clients_after(uint64_t wait_ms)
 {
 	struct agent *a = current->agent;
@@ -318,6 +345,7 @@ int main(void)
 		CASE(test_list_when_sessions_may_arrive_then_the_owner_stays_for_30_s),
 		CASE(test_list_when_the_edge_has_just_announced_then_it_is_renewed_often),
 		CASE(test_drain_when_it_deserts_another_region_then_its_flows_are_listed),
+		CASE(test_dial_when_a_backend_has_a_limit_then_empty_local_lists_are_renewed),
 		CASE(test_drain_when_it_shifts_clients_then_the_route_waits_for_the_lists),
 		CASE(test_drain_when_no_service_uses_lists_then_the_route_changes_at_once),
 	};
