@@ -144,7 +144,7 @@ static __always_inline __u32 dp_search_candidates(const struct dp_work *w, __u32
 						  __u32 except_idx)
 {
 	if (dp_is_orphan(w))
-		return ~0U;
+		return dp_listers(w) ?: ~0U;
 	return dp_search_formers(except_idx) | dp_search_node_bits(named_idx, except_idx);
 }
 
@@ -206,7 +206,8 @@ __noinline enum dp_step dp_search_begin(__u32 first_idx)
 	w->search.node_idx = first_idx;
 	if (!first_idx && !dp_search_next())
 		return DP_GO;
-	if (!dp_hop_take(w->choice.svc_idx, first_idx))
+	/* All flows of a new list begin their searches at once. */
+	if (!(dp_is_orphan(w) && dp_listers(w)) && !dp_hop_take(w->choice.svc_idx, first_idx))
 		return dp_search_limited(w);
 	__builtin_memset(&w->fwd, 0, sizeof(w->fwd));
 	note = dp_flow_note_of(&w->fwd);

@@ -166,4 +166,34 @@ static inline void list_distant(struct bf *b, const struct cell *c, const struct
 	set_svc_flags(b, svc_of(c), DP_SVC_DISTANT);
 }
 
+static inline struct bf_in orphan(struct bf *b, const struct cell *c, uint8_t tcp_flags)
+{
+	struct bf_in in = from_edge(c, 40000, tcp_flags);
+
+	set_rows(b, svc_of(c), 0, 0);
+	in.pkt.outer_src = NULL;
+	return in;
+}
+
+/* The only owner in the table is on c->edge, which is suspect. c->prev has a drained backend. */
+static inline struct bf_in suspect_table(struct bf *b, const struct cell *c, uint32_t flags)
+{
+	struct bf_in in = orphan(b, c, ACK);
+
+	set_rows(b, svc_of(c), BF_SVC_EXACT4, 0);
+	bf_set_backend(b, BF_SVC_EXACT4, DP_BE_UP, c->edge);
+	bf_set_node_state(b, c->edge, DP_NODE_SUSPECT);
+	set_workers(b, c, c->edge, c->prev, flags);
+	return in;
+}
+
+static inline void expect_forwarded(struct bf *b, const struct cell *c, const struct bf_in *in)
+{
+	struct bf_out out;
+
+	bf_run(b, BF_PUB_IN, in, &out);
+	bf_expect_reason(b, DP_R_FORWARDED, name_of(c));
+	assert_string_equal(out.seen.outer_dst, addr_of(c->edge));
+}
+
 #endif

@@ -444,15 +444,6 @@ static void test_search_when_notes_form_a_cycle_then_the_packet_ends(void **stat
 
 /* ---- An edge without a usable backend ---- */
 
-static struct bf_in orphan(struct bf *b, const struct cell *c, uint8_t tcp_flags)
-{
-	struct bf_in in = from_edge(c, 40000, tcp_flags);
-
-	set_rows(b, svc_of(c), 0, 0);
-	in.pkt.outer_src = NULL;
-	return in;
-}
-
 static void expect_end(struct bf *b, enum bf_prog prog, const struct bf_in *in, uint32_t reason)
 {
 	struct bf_out out;
@@ -506,27 +497,6 @@ static void test_orphan_when_backend_is_drained_then_datagrams_begin_no_flow(voi
 			expect_end(b, BF_MESH_IN, &back, flags ? DP_R_REJECTED : DP_R_NO_BACKEND);
 		}
 	}
-}
-
-/* The only owner in the table is on c->edge, which is suspect. c->prev has a drained backend. */
-static struct bf_in suspect_table(struct bf *b, const struct cell *c, uint32_t flags)
-{
-	struct bf_in in = orphan(b, c, ACK);
-
-	set_rows(b, svc_of(c), BF_SVC_EXACT4, 0);
-	bf_set_backend(b, BF_SVC_EXACT4, DP_BE_UP, c->edge);
-	bf_set_node_state(b, c->edge, DP_NODE_SUSPECT);
-	set_workers(b, c, c->edge, c->prev, flags);
-	return in;
-}
-
-static void expect_forwarded(struct bf *b, const struct cell *c, const struct bf_in *in)
-{
-	struct bf_out out;
-
-	bf_run(b, BF_PUB_IN, in, &out);
-	bf_expect_reason(b, DP_R_FORWARDED, name_of(c));
-	assert_string_equal(out.seen.outer_dst, addr_of(c->edge));
 }
 
 static void test_orphan_when_owners_are_suspect_then_reachable_nodes_come_first(void **state)

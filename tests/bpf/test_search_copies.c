@@ -109,9 +109,34 @@ static void test_stay_when_the_suspect_has_listed_its_flows_then_only_those_wait
 	}
 }
 
+static void test_list_when_its_row_is_abroad_then_only_the_lister_is_asked(void **state)
+{
+	FOR_CELLS(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in = suspect_table(b, c, 0);
+
+		move_abroad(b, c->edge);
+		expect_forwarded(b, c, &in);
+		for (int i = 0; i < 2; i++) {
+			uint32_t lister = i ? c->edge : c->prev;
+
+			in.pkt.sport++;
+			list_distant(b, c, &in, BITS(lister));
+			set_svc_flags(b, svc_of(c), DP_SVC_DISTANT | DP_SVC_LEFT);
+			set_budget(b, 1000000); /* it is spent */
+			expect_hop(b, BF_PUB_IN, &in, DP_R_PASSED_ON, lister, SEARCH, BF_SELF,
+				   DP_TOKEN_NONE);
+		}
+		in.pkt.sport++;
+		expect_forwarded(b, c, &in);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_list_when_its_row_is_abroad_then_only_the_lister_is_asked),
 		cmocka_unit_test(
 			test_copy_when_a_distant_owner_is_asked_then_both_ways_are_recorded),
 		cmocka_unit_test(
