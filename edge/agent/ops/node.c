@@ -36,6 +36,12 @@ static int find_member(const struct agent *a, const char *name, bool expects_rem
 			       "node list",
 			       name, found);
 	if (!found && agent_regions_find(a, name, &m)) {
+		if (!m.is_removed && m.state == GOSSIP_HEADLESS)
+			return err_set(e, -EBUSY,
+				       "node %s may still be running: gossip has lost region %s, "
+				       "but pings may still reach it; wait until edgectl node list "
+				       "shows the node as dead",
+				       name, m.region);
 		/* Where nobody is left, nobody there can be asked. */
 		if (!m.is_removed && m.state != GOSSIP_DEAD)
 			return err_set(e, -EXDEV,

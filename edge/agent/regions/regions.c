@@ -116,6 +116,8 @@ bool agent_regions_find(const struct agent *a, const char *name, struct gossip_m
 				(struct gossip_member){.id = n->id,
 						       .state = state_of(r, &n->id),
 						       .is_removed = agent_is_removed(a, &n->id)};
+			if (r->is_unheard)
+				ret_member->state = GOSSIP_HEADLESS;
 			snprintf(ret_member->name, sizeof(ret_member->name), "%s", n->node.name);
 			snprintf(ret_member->region, sizeof(ret_member->region), "%s", r->name);
 			return true;

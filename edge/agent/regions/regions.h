@@ -40,7 +40,8 @@ void agent_regions_region(struct agent *a, const struct gossip_region *g);
 void agent_regions_changed(struct agent *a);
 /* Summaries that were in quarantine, if the core has them. */
 void agent_regions_again(struct agent *a);
-/* The node of another region that a name or an id is for, with what a summary tells of it. */
+/* The node of another region that a name or an id is for, with what a summary tells of it.
+ * The node is headless while its region is unheard. */
 bool agent_regions_find(const struct agent *a, const char *name, struct gossip_member *ret_member);
 
 /* ---- regions_status.c */

@@ -28,7 +28,7 @@ knows() {
 all_know() { for n in "${LAB_NODES[@]}"; do lab_wait "summaries at $n" 10 knows $n || { status $n | jq -c .regions; return 1; }; done; }
 ok 'every node knows two members and two summaries' all_know
 
-answers() { for _ in $(seq 12); do dns c $VIP 53 +time=1; done | sort -u | tr '\n' ' '; }
+answers() { for _ in $(seq "${QUERIES:-12}"); do dns c $VIP 53 +time=1; done | sort -u | tr '\n' ' '; }
 from() { is "$(answers)" "$* "; }
 declare_all() {
 	lab_ctl sin-2 service add dns --vip $VIP --port udp/53 --port tcp/53 >/dev/null || return 1
@@ -65,7 +65,7 @@ far_health() {
 ok 'a backend of the other region fails and comes back: known here' far_health
 far_node() {
 	lab_in r-nyc ip link set nyc-1 down
-	lab_wait 'nyc-2 alone answers' 10 from nyc-2 || return 1
+	lab_wait 'nyc-2 alone answers' 10 from nyc-2 && soon lab_state fra-1 nyc-1 suspect || return 1
 	is "$(status fra-1 | jq -r '.regions[] | select(.name == "nyc") | .down | join(" ")')" nyc-1 || return 1
 	lab_in r-nyc ip link set nyc-1 up
 	lab_wait 'both answer again' 20 from nyc-1 nyc-2
@@ -89,8 +89,10 @@ cut_nyc() { # its gossip with the others; its own, and packets of flows, go on
 		NFT
 	done
 }
-region_unheard() { cut_nyc && lab_wait 'gossip to miss nyc' 20 region_is dead && sleep 2 && from nyc-1 nyc-2; }
+region_unheard() { cut_nyc && lab_wait 'gossip to miss nyc' 20 region_is dead && sleep 2 && QUERIES=24 from nyc-1 nyc-2; }
 ok 'a region whose gossip stops keeps its traffic for the time of a restart' region_unheard
+keeps_node() { like "$(lab_ctl fra-1 node rm nyc-1 2>&1)" '*nyc-1 may still be running*'; }
+ok '... and its nodes cannot be removed meanwhile' keeps_node
 region_cut() {
 	lab_wait 'sin answers' 50 from sin-1 && region_is dead || return 1
 	like "$(lab_ctl fra-1 status)" '*! region nyc is dead*'
@@ -153,7 +155,8 @@ ok 'the key of the cluster is changed across regions' key
 
 away_for_good() {
 	for n in nyc-1 nyc-2; do lab_in r-nyc ip link set $n down; done
-	lab_wait 'the region to be dead' 20 region_is dead && soon lab_state sin-1 nyc-1 dead && soon lab_state sin-2 nyc-1 dead
+	lab_wait 'the region to be dead' 20 region_is dead || return 1
+	for n in fra-1 sin-1 sin-2; do soon lab_state $n nyc-1 dead || return 1; done # each node waits for its own pings
 }
 ok 'a region is taken down' away_for_good
 no_complaint() { is "$(status sin-1 | jq -r '.problems[] | select(contains("nyc"))')" ''; }
