@@ -35,6 +35,7 @@ for address in "$(lab_addr4 ams-1)" "[$(lab_addr6 ams-1)]"; do lab_ctl ams-1 bac
 ok 'both edges announce both VIPs' soon routes_are ams-1 $V4/32 "$LAB_VIP4" $V6/128 "$LAB_VIP6"
 ok '... in the text too' like "$(lab_ctl ams-1 status)" "*nyc-1 *bird *up*ANNOUNCED BY*$V4 *ams-1 nyc-1 *"
 ok '... without a problem' problems_are ams-1
+soon routes_are nyc-1 $V4/32 "$LAB_VIP4" $V6/128 "$LAB_VIP6"
 
 configure nyc-1 "s/if source != RTS_INHERIT/if source = RTS_STATIC then accept; &/; \$a protocol static { ipv4; route $LAB_VIP4 blackhole; }"
 drain() { lab_ctl "$1" node drain "$@" --edge-only 2>&1; } # NODE OPTION...

@@ -30,6 +30,7 @@ lab_app feed fra-2 socat TCP-LISTEN:7000,fork,reuseaddr SYSTEM:'sleep 4; echo ne
 for n in 2 3; do for p in 1 2; do lab_app "log$n$p" fra-$n socat -u UDP-RECV:514$p "CREATE:$LAB_DIR/log$n$p"; done; done
 lab_start_all
 lab_kill fra-2 edgefwd TERM
+: >"$LAB_DIR/fra-2/edgefwd.log"
 LAB_FROM=lab/fast/ lab_start fra-2 edgefwd
 lab_wait 'edged at it' 120 grep -q peer_connected "$LAB_DIR/fra-2/edgefwd.log"
 
@@ -93,7 +94,7 @@ ok 'both at once, by UDP' at_once
 own() { # fra-2's name server's port, towards a client that has asked it
 	lab_app notify c socat -u UDP-RECVFROM:162 "SYSTEM:echo \$SOCAT_PEERADDR >$LAB_DIR/notified"
 	lab_app_kill dns-fra-2
-	sleep 0.2
+	soon eval 'lab_in c ss -Hlun "sport = 162" | grep . && ! lab_in fra-2 ss -Hlun "sport = 5353" | grep .' || return 1
 	echo notify | lab_in fra-2 socat -u - "UDP:$C:162,sourceport=5353,reuseaddr"
 	lab_wait 'the notify' 5 test -s "$LAB_DIR/notified"
 	is "$(cat "$LAB_DIR/notified")" "$W"

@@ -43,10 +43,10 @@ server fra-2 4434 "$(quic_id fra-2 "[$(lab_addr6 fra-2)]:4434")"
 connection() { lab_in c "$OUT/lab/quicecho" client "$1" 443 "$2"; } # ADDRESS MOVES: who answered, before and after each
 first() { connection $V4 0 && connection $V6 0; }
 ok 'QUIC through a VIP' lab_wait 'an answer in each family' 10 first
-# Connections until both servers had some, at most 12; each asks its one server three times, from three ports.
+# Connections until both servers had some, at most 30; each asks its one server three times, from three ports.
 both() {
 	local i who seen=
-	for ((i = 0; i < 12; i++)); do
+	for ((i = 0; i < 30; i++)); do
 		who=$(connection "$1" 2) || { echo "connection $i broke: $who"; return 1; }
 		[ "$(wc -l <<<"$who")" -eq 3 ] && [ "$(sort -u <<<"$who" | wc -l)" -eq 1 ] || { echo "connection $i: $who"; return 1; }
 		seen+=" ${who%%$'\n'*}"

@@ -99,7 +99,7 @@ ok 'nothing is named' lab_wait 'no problem' 20 not_named
 
 gone() { ! has_peer fra-2 fra-3 && ! lab_in fra-2 ip route show "$(lab_mesh4 fra-3)" | grep .; }
 remove() {
-	lab_kill fra-3 edged TERM && lab_wait 'it to have left' 20 lab_state fra-2 fra-3 left &&
+	lab_kill fra-3 edged TERM && lab_wait 'it to have left' 20 lab_state fra-2 fra-3 left && soon lab_state fra-1 fra-3 left &&
 		lab_ctl fra-1 node rm fra-3 && lab_wait 'the peer to go' 20 gone
 }
 ok 'a node is removed, and with it its peer and route' remove

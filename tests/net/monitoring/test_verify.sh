@@ -15,8 +15,8 @@ lab_start_all
 
 service() {
 	lab_ctl fra-1 service add dns --vip $V4.1 --vip $V6:1 --port udp/53 --port tcp/53 >/dev/null || return 1
-	lab_wait 'the service at fra-3' 10 lab_ctl fra-3 route show dns || return 1
 	for n in fra-2 fra-3; do
+		lab_wait "the service at $n" 10 lab_ctl $n route show dns || return 1
 		lab_ctl $n backend add dns "$(lab_addr4 $n):5353" --check none >/dev/null || return 1
 		lab_ctl $n backend add dns "[$(lab_addr6 $n)]:5353" --check none >/dev/null || return 1
 	done

@@ -23,6 +23,7 @@ ends() { # EXIT_CODE PATTERN NODE ARGS...
 for n in "${LAB_NODES[@]}"; do
 	for other in "${LAB_NODES[@]}"; do soon lab_state "$n" "$other" alive; done
 done
+for n in "${LAB_NODES[@]}"; do soon lab_ctl "$n" wait --converged; done
 
 lab_separate ams nyc
 lab_separate fra nyc

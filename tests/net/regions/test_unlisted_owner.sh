@@ -36,6 +36,7 @@ for node in "${LAB_NODES[@]}"; do soon passing "$node" 2; done
 serves_in_nyc() { like "$(udp_whoami c "$1" 7000)" 'nyc-1 *'; } # VIP
 for node in "${LAB_NODES[@]}"; do soon grep -q 'agent ready' "$LAB_DIR/$node/edged.log"; done
 for vip in "${VIPS[@]}"; do ok "nyc serves $vip" soon serves_in_nyc "$vip"; done
+lab_in c sysctl -qw net.ipv4.ip_local_port_range='10000 30000' # A reused port would find its flow in nyc.
 lab_kill nyc-1 edged KILL # Its kernel keeps forwarding, but nothing lists its flows.
 for node in ams-1 ams-2; do add_backends $node; done
 for node in ams-1 ams-2; do soon passing $node 6; done

@@ -137,7 +137,7 @@ ok 'an unknown service, too' like "$(ctl service set nope pps=5 2>&1)" '*no serv
 ids() { ctl --json service show echo | jq -r --arg a "$1" '.backends[]|select(.addr==$a)|.quic_id'; }
 second() {
 	lab_ctl fra-1 backend add echo "$(lab_addr4 fra-1):5300" --check udp --quic-id 0badcafe >/dev/null &&
-		lab_wait 'three backends' 20 passing fra-1 3
+		lab_wait 'three backends' 20 passing fra-1 3 && soon passing fra-2 3
 }
 ok 'a second backend of IPv4' second
 ID=$(ids "$(lab_addr4 fra-2):5300")
