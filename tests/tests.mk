@@ -301,7 +301,7 @@ $(OUT)/tests/unit/%.o $(OUT)/tests/bpf/%.o: ALL_CFLAGS += $(CASE_CFLAGS)
 ifeq ($(CC) $(OUT),gcc $(ASAN_OUT))
 # ASan makes the same checks through calls. Calls compile faster and run slower, which suits code that runs briefly.
 ASAN_CALLS := --param asan-instrumentation-with-call-threshold=0
-$(foreach d,cmd edge/forwarder edge/health edge/os tests/lib,$(OUT)/$(d)/%.o): ALL_CFLAGS += $(ASAN_CALLS)
+$(foreach d,cmd edge/forwarder edge/health edge/ipc edge/maps edge/os tests/lib,$(OUT)/$(d)/%.o): ALL_CFLAGS += $(CASE_CFLAGS)
 # These cases run long.
 $(foreach t,plan route tables verdict,$(OUT)/tests/unit/edge/test_$(t)%o): CASE_CFLAGS =
 endif

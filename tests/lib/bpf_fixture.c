@@ -706,12 +706,17 @@ void bf_expect_reason(struct bf *b, uint32_t reason, const char *where)
 	};
 	uint64_t n[DP_REASON_SLOTS];
 
-	bf_sums(b, "dp_reason", sizeof(uint64_t), DP_REASON_SLOTS, n);
+	bf_sums(b, "dp_reason", sizeof(uint64_t), DP_REASON_COUNT, n);
 	for (uint32_t i = 0; i < DP_REASON_COUNT; i++)
 		if (n[i] != (i == reason))
 			fail_msg("%s: %s counted %llu times, expected %s", where, names[i],
 				 (unsigned long long)n[i], names[reason]);
-	zero_percpu(b, "dp_reason", DP_REASON_SLOTS, sizeof(uint64_t));
+
+	uint64_t *zero = calloc((size_t)libbpf_num_possible_cpus(), sizeof(*zero));
+
+	assert_non_null(zero);
+	put(b, "dp_reason", &reason, zero);
+	free(zero);
 }
 
 void bf_forget_reasons(struct bf *b)
