@@ -164,7 +164,7 @@ struct dp_workers {
 	struct dp_siblings siblings;
 };
 DP_ASSERT_SIZE(struct dp_workers, 784 + DP_WORKER_BITS / 8);
-#define DP_WORKERS_DRAINED 1u /* a drained backend is healthy, so it may have UDP flows */
+#define DP_WORKERS_DRAINED 1u /* a backend without rows is healthy, so it may have UDP flows */
 /* All owners in the table are suspect, and a reachable node may have flows on a drained or failing backend. */
 #define DP_WORKERS_SEARCH_FIRST 2u
 #define DP_WORKERS_TRUST_EDGE                                                                      \

@@ -229,7 +229,7 @@ static int diff_node(struct plan_work *w, const struct plan_node_ent *old, size_
 				   (n->is_summary ? DP_NODE_FAR : 0) |
 				   (n->is_lossy ? DP_NODE_LOSSY : 0) |
 				   (route_has_no_endpoint(&n->node) ? DP_NODE_NO_ENDPOINT : 0) |
-				   (plan_is_near(w->view, n) ? 0 : DP_NODE_ABROAD)},
+				   (route_is_near(w->view, n) ? 0 : DP_NODE_ABROAD)},
 	};
 	memcpy(next->value.addr, n->node.mesh_addr.b, sizeof(next->value.addr));
 	if (old) {

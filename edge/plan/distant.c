@@ -31,20 +31,9 @@ bool plan_uses_lists(const struct route_view *view)
 	return false;
 }
 
-static bool has_owner(const struct route_view *view, const struct route_entry *e, bool is_near)
+static bool has_distant_owner(const struct route_entry *e)
 {
-	for (size_t k = 0; k < e->used_count; k++)
-		if (plan_is_near(view, &view->node[e->used_node[k]]) == is_near)
-			return true;
-	return false;
-}
-
-/* Does the region of this near backend send new flows to other regions? */
-static bool is_left(const struct route_view *view, const struct route_entry *e,
-		    const struct route_choice *c)
-{
-	return c->cut_pct[ROUTE_BY_DIAL] || c->cut_pct[ROUTE_BY_OVERFLOW] ||
-	       c->cut_pct[ROUTE_BY_SPILL] || !has_owner(view, e, true);
+	return e->used_count > e->near_count;
 }
 
 bool plan_is_distant(const struct route_view *view, const struct route_entry *e,
@@ -54,7 +43,7 @@ bool plan_is_distant(const struct route_view *view, const struct route_entry *e,
 
 	if (c->why == ROUTE_OTHER_FAMILY || !loser.bits || (loser.bits & ~nodes))
 		return false;
-	return loser.is_near ? is_left(view, e, c)
+	return loser.is_near ? !e->near_count || has_distant_owner(e)
 			     : searches_for_new_flows(&view->service[e->service_idx]);
 }
 
@@ -77,7 +66,7 @@ static uint32_t left_behind(const struct route_view *view, const struct route_en
 static bool has_distant(const struct route_view *view, const struct route_entry *e, uint32_t nodes)
 {
 	for (size_t i = 0; nodes && i < e->choice_count; i++)
-		if (!plan_is_near(view, route_node_of(view, &e->choice[i])) &&
+		if (!route_is_near(view, route_node_of(view, &e->choice[i])) &&
 		    plan_is_distant(view, e, &e->choice[i], nodes))
 			return true;
 	return false;
@@ -92,7 +81,7 @@ static uint32_t reached_nodes(const struct plan_work *w, const struct route_entr
 	     c++) {
 		const struct route_node *n = route_node_of(w->view, c);
 
-		if (!plan_is_near(w->view, n) && plan_is_distant(w->view, e, c, nodes) &&
+		if (!route_is_near(w->view, n) && plan_is_distant(w->view, e, c, nodes) &&
 		    route_node_is_reached(n))
 			reached |= dp_former_bits(plan_node_num(&n->id));
 	}
@@ -102,7 +91,7 @@ static uint32_t reached_nodes(const struct plan_work *w, const struct route_entr
 static bool spans_regions(const struct plan_work *w, const struct route_entry *e)
 {
 	for (size_t i = 0; i < e->choice_count; i++)
-		if (!plan_is_near(w->view, route_node_of(w->view, &e->choice[i])))
+		if (!route_is_near(w->view, route_node_of(w->view, &e->choice[i])))
 			return true;
 	return false;
 }
@@ -172,11 +161,11 @@ void plan_distant_follow(const struct plan_work *w, const struct route_entry *e,
 			d->shift = old->distant.shift;
 		d->listed |= left_behind(w->view, e, d->sought);
 		/* The new flows of a table without an owner in this region depend on other regions anyway. */
-		if (!has_owner(w->view, e, true))
+		if (!e->near_count)
 			d->sought = 0;
 	}
 	d->is_any_named = has_distant(w->view, e, d->sought);
-	if (has_limit(w->view, e) && has_owner(w->view, e, true) && has_owner(w->view, e, false))
+	if (has_limit(w->view, e) && e->near_count && has_distant_owner(e))
 		d->listed |= left_behind(w->view, e, UINT32_MAX);
 	left = left_behind(w->view, e, d->listed);
 	d->is_waiting = d->listed && !left && (next->value.flags & DP_SVC_UDP_STAY) &&
@@ -189,7 +178,7 @@ void plan_distant_follow(const struct plan_work *w, const struct route_entry *e,
 		d->listed = 0;
 	if (left)
 		next->value.flags |= DP_SVC_LEFT;
-	if (d->has_lists && d->listed && !has_owner(w->view, e, false))
+	if (d->has_lists && d->listed && !has_distant_owner(e))
 		next->value.flags |= DP_SVC_LISTED;
 	if (!needs_lists(d, w->now_ms))
 		d->ask_ms = 0;
@@ -218,7 +207,7 @@ void plan_distant_forget(const struct plan_work *w, const struct route_entry *e,
 		const struct route_node *n = route_node_of(w->view, c);
 		uint32_t bits = dp_former_bits(plan_node_num(&n->id));
 
-		if (!(bits & ~r->row.formers) && (!(bits & ~unlisted) || plan_is_near(w->view, n)))
+		if (!(bits & ~r->row.formers) && (!(bits & ~unlisted) || route_is_near(w->view, n)))
 			kept |= bits;
 	}
 	r->row.formers = kept;

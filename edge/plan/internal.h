@@ -309,7 +309,6 @@ void plan_seen_take(struct plan_work *w, struct plan_seen *ret_seen); /* edge/pl
 void plan_seen_done(struct plan_seen *seen);
 uint32_t plan_node_state(const struct route_node *n); /* enum dp_node_state */
 int plan_append(struct plan_list *l, struct plan_list stage[STAGE_COUNT]);
-bool plan_is_near(const struct route_view *view, const struct route_node *n); /* in this region */
 struct plan_loser plan_loser_of(const struct route_view *view, const struct route_backend *b);
 int plan_backend_order(const void *pa, const void *pb, void *view); /* of view indexes; qsort_r() */
 /* The next mirror gets it; old: its entry so far, or NULL. */

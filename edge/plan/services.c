@@ -8,25 +8,20 @@
 #include "bpf/abi/dp_hash.h"
 #include "edge/plan/internal.h"
 
-bool plan_is_near(const struct route_view *view, const struct route_node *n)
-{
-	return strcmp(n->node.region, view->region) == 0;
-}
-
 struct plan_loser plan_loser_of(const struct route_view *view, const struct route_backend *b)
 {
 	const struct route_node *n = &view->node[b->node_idx];
 
 	if (n->state == GOSSIP_DEAD || !n->node.has_forwarder || !route_backend_is_good(b))
 		return (struct plan_loser){0};
-	return (struct plan_loser){dp_former_bits(plan_node_num(&n->id)), plan_is_near(view, n)};
+	return (struct plan_loser){dp_former_bits(plan_node_num(&n->id)), route_is_near(view, n)};
 }
 
 static void add_worker(const struct plan_state *s, const struct route_view *view,
 		       const struct route_node *n, struct dp_workers *workers)
 {
 	uint32_t idx = plan_node_idx(s, &n->id),
-		 at = idx + (plan_is_near(view, n) ? 0 : DP_NODE_MAX);
+		 at = idx + (route_is_near(view, n) ? 0 : DP_NODE_MAX);
 
 	if (!idx || idx >= DP_NODE_MAX || node_id_cmp(&n->id, &view->self) == 0)
 		return;
@@ -62,7 +57,7 @@ static void list_siblings(const struct plan_state *s, const struct route_view *v
 		} else if (list->node_count < DP_SIBLING_NODES &&
 			   (!list->node_count || list->node_idx[list->node_count - 1] != idx)) {
 			list->node_idx[list->node_count++] = idx;
-			list->near_count += plan_is_near(view, n);
+			list->near_count += route_is_near(view, n);
 		}
 	}
 }
@@ -91,8 +86,11 @@ void plan_workers(const struct plan_state *s, const struct route_view *view,
 		has_omitted = has_omitted || route_capacity_of(view, e, n);
 		if (route_gives_up(view, e, n, trust))
 			continue;
-		if ((b->backend.is_draining || b->is_overridden) && !route_node_is_gone(n) &&
-		    route_backend_is_good(b))
+		bool is_next = (c->why == ROUTE_FARTHER_TIER || c->why == ROUTE_STANDBY) &&
+			       !(ret_workers->flags & DP_WORKERS_SEARCH_FIRST);
+
+		if ((b->backend.is_draining || b->is_overridden || is_next) &&
+		    !route_node_is_gone(n) && route_backend_is_good(b))
 			ret_workers->flags |= DP_WORKERS_DRAINED;
 		add_worker(s, view, n, ret_workers);
 	}

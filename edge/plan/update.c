@@ -122,7 +122,7 @@ static int update_node(struct update *u, size_t view_idx)
 	if (!ent || !u->w.node_idx[view_idx] ||
 	    memcmp(ent->value.addr, n->node.mesh_addr.b, sizeof(ent->value.addr)) != 0 ||
 	    !(ent->value.flags & DP_NODE_FAR) == n->is_summary ||
-	    !(ent->value.flags & DP_NODE_ABROAD) != plan_is_near(u->w.view, n))
+	    !(ent->value.flags & DP_NODE_ABROAD) != route_is_near(u->w.view, n))
 		return -EAGAIN;
 	if (ent->value.state == state)
 		return 0;

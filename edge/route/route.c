@@ -160,9 +160,17 @@ int route_make_piece(const struct route_work *w, const struct route_entry *draft
 	if (e->choice_count)
 		memcpy(e->choice, draft->choice, e->choice_count * sizeof(*e->choice));
 	collect_used(w, e);
-	for (size_t i = 0; i < e->used_count; i++)
+	e->near_count = 0;
+	for (size_t i = 0; i < e->used_count; i++) {
 		e->used_node[i] = (uint32_t)w->view->backend[e->used[i]].node_idx;
+		e->near_count += route_is_near(w->view, &w->view->node[e->used_node[i]]);
+	}
 	return 0;
+}
+
+bool route_is_near(const struct route_view *view, const struct route_node *n)
+{
+	return strcmp(n->node.region, view->region) == 0;
 }
 
 /* The nodes of a region must compute the same tables. A node's state does not count, because the failure and return of an old

@@ -241,7 +241,7 @@ struct route_entry {
 	uint64_t lost_ms;    /* route_entry_lost_ms() of the table that a fallback replaces */
 	uint64_t weight_sum; /* of the choices */
 	/* What went into the table, in order: view.backend indexes, hashes of names, weights. */
-	size_t used_count;
+	size_t used_count, near_count; /* all, and those in this region */
 	uint32_t *used;
 	uint64_t *name;
 	uint32_t *weight;
@@ -265,6 +265,7 @@ static inline const struct route_node *route_node_of(const struct route_view *vi
 {
 	return &view->node[view->backend[c->backend_idx].node_idx];
 }
+bool route_is_near(const struct route_view *view, const struct route_node *n); /* in this region */
 static inline bool route_is_standby(const struct route_view *view, const struct route_choice *c)
 {
 	return view->backend[c->backend_idx].backend.intake.is_standby;

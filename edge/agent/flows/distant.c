@@ -237,8 +237,7 @@ static void add_backends(struct distant_round *r, const struct route_entry *en)
 				.token = v->backend[c->backend_idx].backend.token,
 				.svc_idx =
 					plan_svc_idx(a->maps->plan, s->name, en->family, en->part),
-				.is_near = !strcmp(route_node_of(v, c)->node.region,
-						   a->cfg.self.region),
+				.is_near = route_is_near(v, route_node_of(v, c)),
 				.is_arrival = q.is_arrival,
 				.scope = q.is_about_all_regions ? FLOW_OF_ALL_REGIONS
 								: FLOW_OF_ASKERS_REGION};

@@ -192,6 +192,54 @@ static void test_workers_when_backends_fail_or_drain_then_their_nodes_are_listed
 	plan_state_free(g.s);
 }
 
+/* Backend 0 is near, and backend 1 is in nyc. */
+static struct route_plan *two_regions(struct edge *g, uint8_t yield_pct, struct route_view *view)
+{
+	static struct route_backend backend[N];
+	struct route_plan *routes;
+
+	edge_init(g, 2, 0);
+	snprintf(g->node[1].node.region, sizeof(g->node[1].node.region), "nyc");
+	g->backend[0].yield_pct = yield_pct;
+	step(g, 0);
+	see(g, backend, view);
+	assert_int_equal(route_compute(view, &routes), 0);
+	return routes;
+}
+
+/* When the near backend fails, the edge marks it dead some milliseconds before it replaces the table. */
+static void test_workers_when_a_usable_backend_has_no_rows_then_udp_flows_are_sought(void **state)
+{
+	static struct edge g;
+	struct route_view view;
+	struct route_plan *routes = two_regions(&g, 0, &view);
+	struct dp_workers got;
+
+	(void)state;
+	plan_workers(g.s, &view, routes->entry, &(struct route_trust){0}, &got);
+	assert_int_equal(got.flags, DP_WORKERS_DRAINED);
+	route_free(routes);
+	plan_state_free(g.s);
+}
+
+static void test_lists_when_a_comparison_moves_rows_abroad_then_near_flows_are_listed(void **state)
+{
+	static struct edge g;
+	struct route_view view;
+
+	(void)state;
+	for (uint8_t yield_pct = 0; yield_pct <= 20; yield_pct += 20) {
+		struct route_plan *routes = two_regions(&g, yield_pct, &view);
+		const struct route_entry *e = routes->entry;
+
+		assert_int_equal(e->used_count, yield_pct ? 2 : 1);
+		assert_int_equal(plan_is_distant(&view, e, &e->choice[0], UINT32_MAX),
+				 yield_pct > 0);
+		route_free(routes);
+		plan_state_free(g.s);
+	}
+}
+
 static void test_diff_when_back_in_touch_then_own_rows_name_the_other_workers(void **state)
 {
 	static struct edge g;
@@ -484,6 +532,10 @@ static void test_distant_when_new_flows_start_no_search_then_nobody_is_asked(voi
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(
+			test_workers_when_a_usable_backend_has_no_rows_then_udp_flows_are_sought),
+		cmocka_unit_test(
+			test_lists_when_a_comparison_moves_rows_abroad_then_near_flows_are_listed),
 		cmocka_unit_test(
 			test_siblings_when_standby_on_trial_or_at_dial_0_then_they_get_no_flow),
 		cmocka_unit_test(test_diff_when_changes_follow_each_other_then_every_flow_is_found),
