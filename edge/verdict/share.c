@@ -9,6 +9,8 @@
 #define SPAN_AGE_MS 30000u /* an older span belongs to the past */
 #define DUE_MS 1000u	   /* a younger span's flows may still be waiting for their replies */
 #define LASTING_MS 2000u   /* between the first and the last span of a shortfall */
+#define LULL_MS                                                                                    \
+	6000u /* likewise, if it may be a lull; edges avoid a narrow path within this time */
 #define LASTING_SPANS 3u
 #define PAUSE_MS 4000u /* without a new flow */
 #define STALE_MS 10000u
@@ -308,6 +310,20 @@ static bool has_risen(const struct window *w)
 	       divergence(served, MAX(w->newest.asked, served), share) >= RISE_EVIDENCE;
 }
 
+/* How long a shortfall must last. If no more flows go unserved than before, the other clients may only have stopped arriving.
+ * A window with served flows can also cover the end of such a lull. */
+static uint64_t lasting_ms(const struct window *w)
+{
+	float scale = w->kept_seconds / MAX(w->before.seconds, 1);
+	float prompt = scale * (w->before.served - w->before.late);
+	float unserved = MAX(scale * w->before.asked - prompt, 0);
+	float added = w->counts.asked - (w->counts.served - w->counts.late) - unserved;
+
+	if (2 * prompt <= unserved || added >= fminf(3 * sqrtf(unserved), prompt / 2))
+		return LASTING_MS;
+	return w->counts.served ? 2 * LULL_MS : LULL_MS;
+}
+
 static struct verdict_share describe(const struct window *w, float expected, uint64_t now_ms)
 {
 	const struct verdict_counts *c = &w->counts;
@@ -321,7 +337,7 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 		.since_ms = w->first_ms,
 		.is_lasting = w->short_spans >= LASTING_SPANS &&
 			      (!c->served || (w->is_mixed && w->is_ongoing && !has_risen(w))) &&
-			      w->last_short_ms - w->first_ms >= LASTING_MS &&
+			      w->last_short_ms - w->first_ms >= lasting_ms(w) &&
 			      now_ms - w->last_short_ms <= PAUSE_MS,
 		.is_slow = 2 * c->late > c->served,
 		.keeps_pace = c->missed && c->served + c->missed >= BELOW * served_before(w),

@@ -51,8 +51,9 @@ static struct world {
 	struct route_view view;
 	struct route_plan *plan;
 	uint64_t now_ms;
-	bool has_sessions; /* the victims' old flows send requests */
-	bool has_chatter;  /* old flows get replies, whatever new ones get */
+	bool has_sessions;    /* the victims' old flows send requests */
+	bool has_narrow_path; /* only long polls reach the victims */
+	bool has_chatter;     /* old flows get replies, whatever new ones get */
 	struct counts {
 		unsigned asked, lost; /* of the flows that deserve a reply */
 		unsigned flows, to_spares;
@@ -136,6 +137,8 @@ static void open_flow(const struct stream *s)
 	struct verdict_traffic *t = &a->traffic;
 	bool is_lost = drand48() < a->loss;
 
+	if (world.has_narrow_path && a->is_victim && !s->delay_ms)
+		return;
 	t->sign[DP_SIGN_OPENED] = t->sign[DP_SIGN_REQUEST] = 1;
 	if (a->is_far)
 		t->tally[DP_TALLY_IMPORT_ASKED]++;

@@ -126,6 +126,23 @@ static void play_calm(const struct scene *s, const char *layout, long seed)
 			 late.to_spares);
 }
 
+/* A path that loses large packets has this effect until the edges avoid it. */
+static void test_a_short_lull_in_which_only_long_polls_arrive_is_no_fault(void **state)
+{
+	static const struct scene s = {
+		"lull", REAL(24, 5), .other = {CLIENTS(12, 5), .bytes = BYTES, .delay_ms = 15000}};
+
+	(void)state;
+	for (long seed = 0; seed < seeds(); seed++) {
+		begin(&s, "Nn", seed);
+		(void)world_run(30, s.real, s.other);
+		world.has_narrow_path = true;
+		assert_int_equal(world_run(5, s.real, s.other).faults, 0);
+		world.has_narrow_path = false;
+		assert_int_equal(world_run(5, s.real, s.other).faults, 0);
+	}
+}
+
 static void test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly(void **state)
 {
 	static const char *const layouts[] = {"n", "nn", "ns", "nnf"};
@@ -538,6 +555,7 @@ int main(void)
 		cmocka_unit_test(test_early_long_polls_end_no_fault_of_a_port_that_never_served),
 		cmocka_unit_test(test_clients_leave_failing_backends_within_10_s_in_every_layout),
 		cmocka_unit_test(test_clients_leave_a_backend_that_has_no_past),
+		cmocka_unit_test(test_a_short_lull_in_which_only_long_polls_arrive_is_no_fault),
 		cmocka_unit_test(test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly),
 		cmocka_unit_test(test_replies_to_earlier_long_polls_end_no_fault),
 		cmocka_unit_test(test_replies_to_earlier_long_polls_hide_no_partial_loss),
