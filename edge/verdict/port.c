@@ -15,6 +15,7 @@
 #define SERVING_MS 2000u
 #define WITNESS_MS 6000u /* spans a client's usual timeouts */
 #define JUDGED_MS 2000u	 /* after the last new flow, the share has all its evidence */
+#define LEAVING_MS 1000u /* until all edges have heard of an ejection */
 #define STEADY_ANSWERS 5u
 #define CROWD_CLIENTS 64u /* a port with so many new clients is public: anybody is a witness */
 #define VOTES_MAX 16	  /* so that the sizes of recent requests decide */
@@ -171,9 +172,19 @@ static void note_close(struct verdict_port *p)
 		verdict_port_clear(p);
 }
 
-/* Old connections and long polls get replies while a port takes no new flow. An old UDP flow counts if probes cannot tell. */
-static bool ends_fault(const struct verdict_port *p, const struct verdict_traffic *t)
+/* An ejection makes the worker count old UDP flows as new ones. Until they have left, a reply shows only that the port is open. */
+static bool are_flows_leaving(const struct verdict_port *p, uint64_t now_ms)
 {
+	return p->l4_proto == IPPROTO_UDP && p->fault && !fault_is_refusal(p->fault) &&
+	       p->sibling.count && now_ms < p->fault_ms + LEAVING_MS;
+}
+
+/* Old connections and long polls get replies while a port takes no new flow. An old UDP flow counts if probes cannot tell. */
+static bool ends_fault(const struct verdict_port *p, const struct verdict_traffic *t,
+		       uint64_t now_ms)
+{
+	if (are_flows_leaving(p, now_ms))
+		return false;
 	if (t->tally[DP_TALLY_SERVED])
 		return t->tally[DP_TALLY_SERVED] > t->tally[DP_TALLY_LATE];
 	return p->l4_proto == IPPROTO_UDP && p->trial_ms;
@@ -198,7 +209,7 @@ static void note_answers(struct verdict_port *p, const struct verdict_traffic *t
 	    !ip_equal(&t->served, &p->silence.witness) && !p->silence.has_replied)
 		forget(p, &p->silence.witness);
 	p->silence.has_replied = true;
-	if (!p->silence.is_unaccepted && !p->proof.at_ms && (!p->fault || ends_fault(p, t)))
+	if (!p->silence.is_unaccepted && !p->proof.at_ms && (!p->fault || ends_fault(p, t, now_ms)))
 		verdict_port_clear(p);
 }
 
@@ -274,6 +285,10 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 		f.witnesses = had_witness ? f.counts.asked : 1;
 	p->past.has_served_promptly |= f.counts.served > f.counts.late;
 	p->round.has_served |= f.counts.served || f.counts.missed;
+	if (are_flows_leaving(p, now_ms)) {
+		f.counts.asked = MAX(f.counts.asked - (f.counts.served - f.counts.late), 0);
+		f.counts.served = f.counts.late;
+	}
 	verdict_history_add(p->history, &f, now_ms);
 }
 

@@ -509,6 +509,39 @@ static void test_a_sudden_silence_hurries_the_check_once(void **state)
 	}
 }
 
+static void test_old_udp_flows_that_an_ejection_restarts_end_no_fault(void **state)
+{
+	static const struct scene faults[] = {
+		{"a NAT rule takes new flows",
+		 FAULT_SILENT,
+		 UDP | ANSWERS_PROBES | CHATTER,
+		 {FOUND}},
+		{"a firewall drops new flows", FAULT_BLOCKED, UDP | CHATTER, {FOUND}},
+		{"ignores new flows", FAULT_MUTE, UDP | CHATTER, {ARRIVES}},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < 2 * sizeof(faults) / sizeof(*faults); i++) {
+		struct scene s = faults[i / 2];
+
+		begin(s.traits);
+		port.sibling.count = 1;
+		for (int k = 0; k < 40 && !port.fault; k++)
+			step(&s, i % 2 || k % 8 == 0);
+		assert_int_equal(port.fault, s.want);
+		serve(0);
+		serve(0);
+		s.traits &= ~(unsigned)CHATTER;
+		for (unsigned ms = 0; ms < 6000; ms += STEP_MS) {
+			if (port.fault != s.want)
+				fail_msg("%s: fault %d after %u ms", s.name, port.fault, ms);
+			step(&s, false);
+		}
+		serve(0);
+		assert_int_equal(port.fault, FAULT_NONE);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -542,6 +575,7 @@ int main(void)
 		cmocka_unit_test(test_an_exited_container_stays_closed_while_it_gets_no_request),
 		cmocka_unit_test(test_a_stored_fault_ends_when_probes_pass),
 		cmocka_unit_test(test_a_sudden_silence_hurries_the_check_once),
+		cmocka_unit_test(test_old_udp_flows_that_an_ejection_restarts_end_no_fault),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
