@@ -183,10 +183,13 @@ static bool has_new_witness(const struct verdict_port *p)
 	       p->silence.witness_ms + VERDICT_ROUND_MS >= p->examine_ms;
 }
 
-/* A host's errors may be another application's, so each finding needs a further client that deserves a reply. */
+/* A host's errors may be another application's, so each finding needs a further client that deserves a reply.
+ * In a trial, the share shows whether a new flow has got that reply. */
 static bool are_errors_its_own(const struct verdict_port *p, const struct verdict_exam *x)
 {
-	return x->is_guest || has_new_witness(p);
+	bool is_retested = p->trial_ms && p->round.sign[DP_SIGN_OPENED] && p->share.expected;
+
+	return x->is_guest || (is_retested ? p->share.shortfall : has_new_witness(p));
 }
 
 /* The requests reach a UDP socket, or may do so. */
@@ -194,14 +197,14 @@ static struct verdict_finding examine_replies(const struct verdict_port *p,
 					      const struct verdict_exam *x, uint64_t now_ms)
 {
 	enum fault fault = unreplied(p, x);
-	/* A prompt reply would have ended the fault already. */
-	bool has_late_poll = p->trial_ms && p->round.has_served;
+	/* The flow may be an earlier long poll, or too little to end the fault. */
+	bool has_served_in_trial = p->trial_ms && p->round.has_served;
 	/* The kernel limits "time exceeded" for each source, which looks like an allow list. */
 	bool has_allow_list = x->is_selective && !(p->fault && is_forwarded(p, x));
 
 	if (x->is_answer_due && p->round.sign[DP_SIGN_PROBE_SENT] && !x->drops)
 		return MEASURED(fault);
-	if (has_allow_list || (p->round.sign[DP_SIGN_REPLY] && !has_late_poll) ||
+	if (has_allow_list || (p->round.sign[DP_SIGN_REPLY] && !has_served_in_trial) ||
 	    (!is_single(p) && p->round.sign[DP_SIGN_REFUSED]))
 		return NOTHING;
 	if (has_send_errors(p, x) && udp_requests(p, x) && p->past.answered_ms &&

@@ -541,6 +541,35 @@ static void test_an_allow_list_explains_the_shortfall_after_its_strangers_have_l
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
 }
 
+static void test_only_an_unserved_flow_fails_a_trial_amid_a_hosts_send_errors(void **state)
+{
+	const struct scene errors = {.traits = UDP, .exam = {ARRIVES, .send_errors = 5}};
+	const struct verdict_traffic reply = {.sign = {[DP_SIGN_ACCEPTED] = 1, [DP_SIGN_REPLY] = 1},
+					      .tally[DP_TALLY_SERVED] = 1};
+
+	(void)state;
+	/* The request comes in each of an examination's three steps. */
+	for (unsigned i = 0; i < 6; i++) {
+		bool is_repaired = i >= 3;
+
+		begin(UDP | SIBLING);
+		add_busy_sibling();
+		for (unsigned ms = 0; ms < 5000; ms += STEP_MS)
+			step(&errors, true);
+		assert_int_equal(port.fault, FAULT_REPLY_LOST);
+		while (now_ms < port.trial_ms + i % 3 * STEP_MS)
+			step(&errors, false);
+		step(&errors, true);
+		if (is_repaired)
+			verdict_port_observe(&port, &reply, now_ms);
+		for (unsigned ms = 0; ms < 1750; ms += STEP_MS)
+			step(&errors, false);
+		assert_int_equal(verdict_port_trial_pct(&port, now_ms) != 0, is_repaired);
+		serve(0);
+		assert_int_equal(port.fault, is_repaired ? FAULT_NONE : FAULT_REPLY_LOST);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -581,6 +610,7 @@ int main(void)
 		cmocka_unit_test(test_one_waiting_datagram_of_many_is_no_stalled_queue),
 		cmocka_unit_test(
 			test_an_allow_list_explains_the_shortfall_after_its_strangers_have_left),
+		cmocka_unit_test(test_only_an_unserved_flow_fails_a_trial_amid_a_hosts_send_errors),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
