@@ -311,17 +311,19 @@ static bool has_risen(const struct window *w)
 }
 
 /* How long a shortfall must last. If no more flows go unserved than before, the other clients may only have stopped arriving.
- * A window with served flows can also cover the end of such a lull. */
+ * A window with served flows can also cover the end of such a lull, if clearly fewer flows have come. */
 static uint64_t lasting_ms(const struct window *w)
 {
 	float scale = w->kept_seconds / MAX(w->before.seconds, 1);
 	float prompt = scale * (w->before.served - w->before.late);
-	float unserved = MAX(scale * w->before.asked - prompt, 0);
+	float usual = MAX(scale * w->before.asked, prompt), unserved = usual - prompt;
 	float added = w->counts.asked - (w->counts.served - w->counts.late) - unserved;
 
 	if (2 * prompt <= unserved || added >= fminf(3 * sqrtf(unserved), prompt / 2))
 		return LASTING_MS;
-	return w->counts.served ? 2 * LULL_MS : LULL_MS;
+	if (!w->counts.served)
+		return LULL_MS;
+	return w->counts.asked < usual - 3 * sqrtf(usual) ? 2 * LULL_MS : LASTING_MS;
 }
 
 static struct verdict_share describe(const struct window *w, float expected, uint64_t now_ms)
