@@ -125,8 +125,9 @@ __noinline int dp_transit_offered(struct dp_work *w, __u32 svc_idx, __u32 edge_i
 	    dp_may_drop_all_acks(svc->source_pps))
 		return 0;
 	const __u32 hash = DP_KNOWN_HASH(is_reply ? w->pkt.dst : w->pkt.src);
-	/* Clients of other services may evict the client for which the lane waits. */
-	if (t->proved[DP_KNOWN_AT(hash)] != hash && t->offered[lane] != hash)
+	/* Clients of other services may evict the client for which the lane waits. While it waits, any repeated SYN counts. */
+	if (t->proved[DP_KNOWN_AT(hash)] != hash &&
+	    (is_reply ? t->offered[lane] != hash : !t->offered[lane]))
 		return 0;
 	if (t->edge_idx[lane] != edge_idx)
 		t->edge_idx[lane] = (__u16)edge_idx;

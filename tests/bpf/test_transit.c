@@ -210,6 +210,29 @@ static void test_handshake_when_a_stranger_has_the_awaited_place_then_it_is_igno
 	assert_int_equal(marks->tried, 0);
 }
 
+static void
+test_handshake_when_a_known_client_waits_then_repeated_syns_of_others_count(void **state)
+{
+	struct bf *b = *state;
+	struct dp_lanes *marks = &fresh_marks(b)->handshake[DP_MASK_OF(LANE)];
+
+	for (uint16_t is_waiting = 0; is_waiting < 2; is_waiting++) {
+		uint16_t port = 43100 + is_waiting;
+
+		client_sends(b, port, SYN);
+		way_of_reply(b, port, SYN | ACK);
+		if (!is_waiting)
+			client_sends(b, port, ACK);
+		marks->tried = 0;
+		client = rival();
+		client_sends(b, port, SYN);
+		way_of_reply(b, port, SYN | ACK);
+		client_sends(b, port, SYN);
+		client = BF_CLIENT4;
+		assert_int_equal(marks->tried, is_waiting ? DP_BIT_OF(LANE) : 0);
+	}
+}
+
 /* Returns the marks that a worker's reply sets in a new tick, when this edge forwards it. */
 static uint32_t tried_by_reply(struct bf *b, const char *to)
 {
@@ -243,6 +266,9 @@ static void test_uplink_when_the_only_client_is_evicted_then_its_replies_still_c
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup(
+			test_handshake_when_a_known_client_waits_then_repeated_syns_of_others_count,
+			bf_setup),
 		cmocka_unit_test_setup(
 			test_ping_when_packets_arrived_then_it_returns_their_lanes_once, setup),
 		cmocka_unit_test_setup(
