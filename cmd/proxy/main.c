@@ -44,6 +44,7 @@ static void route_free(struct proxy_route *r)
 		proxy_close(&r->port[i].sink);
 	}
 	HASH_DEL(routes, r);
+	free(r->resting);
 	free(r);
 }
 

@@ -40,7 +40,8 @@ struct proxy_flow {
 	struct proxy_port *port;
 	struct sockaddr_in6 peer; /* the client, in either family; zero for a probe */
 	uint64_t used_ms;
-	bool is_answered; /* UDP: the target has replied */
+	bool is_answered;     /* UDP: the target has replied */
+	uint16_t source_port; /* UDP: towards the target */
 	enum proxy_rank rank;
 	TAILQ_ENTRY(proxy_flow) link;
 	UT_hash_handle hh;
@@ -56,11 +57,18 @@ struct proxy_port {
 	uint64_t down_ms;  /* UDP: of the first error since the target last worked, or 0 */
 };
 
+/* The source ports of UDP flows that a full route has ended. The target may still reply to them, so no other client should get them. */
+struct proxy_resting {
+	uint8_t newer[(UINT16_MAX + 1) / 8], older[(UINT16_MAX + 1) / 8]; /* a bit for each port */
+	size_t newer_count;
+};
+
 struct proxy_route {
 	struct proxy_rule rule;
 	TAILQ_HEAD(, proxy_flow) flows[PROXY_RANKS]; /* the least recently used is first */
 	uint16_t known
 		[PROXY_KNOWN_CLIENTS]; /* UDP: hashes of answered clients; a later one replaces an earlier one */
+	struct proxy_resting *resting; /* NULL until it is needed */
 	size_t awaited_count;
 	size_t flow_count, flows_max, port_count;
 	const struct proxy_port *served; /* the port on which the target last worked, or NULL */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Relays UDP. Each client has a socket that is connected to the target. */
 #include <errno.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "cmd/proxy/proxy.h"
@@ -8,6 +9,9 @@
 #include "edge/os/udp_connect.h"
 
 #define BATCH 16
+#define RESTING_PORTS                                                                              \
+	2048 /* in each of two sets, which is a seventh of the kernel's usual range in all */
+#define PORT_TRIES 8  /* then a resting port is used, because the range may be small */
 #define EARLY_SHARE 8 /* a flood's first flows can keep one in so many places of a route */
 /* After so long, clients test a failed target again. Testing an unreachable one costs them the 3 s of address resolution. */
 #define RESTART_MS 400	/* at first */
@@ -99,15 +103,61 @@ static struct proxy_flow *least_valuable(const struct proxy_route *r)
 	return TAILQ_FIRST(&r->flows[rank]);
 }
 
+static void let_port_rest(struct proxy_route *r, uint16_t port)
+{
+	struct proxy_resting *s = r->resting ?: calloc(1, sizeof(*s));
+
+	if (!s)
+		return;
+	r->resting = s;
+	setbit(s->newer, port);
+	if (++s->newer_count < RESTING_PORTS)
+		return;
+	memcpy(s->older, s->newer, sizeof(s->older));
+	memset(s->newer, 0, sizeof(s->newer));
+	s->newer_count = 0;
+}
+
+static void make_room(struct proxy_route *r)
+{
+	while (r->flow_count && r->flow_count >= r->flows_max) {
+		struct proxy_flow *f = least_valuable(r);
+
+		if (!f->is_answered || f->rank == PROXY_RANK_CONVERSATION)
+			let_port_rest(r, f->source_port);
+		proxy_flow_free(f);
+	}
+}
+
+/* The kernel chooses each source port at random. */
+static struct proxy_flow *open_on_rested_port(struct proxy_port *p)
+{
+	const struct proxy_resting *s = p->route->resting;
+
+	for (int tries = 1;; tries++) {
+		struct proxy_flow *f = proxy_flow_new(p, on_reply);
+		struct sockaddr_in6 source = {
+			0}; /* both families have the port in the same place */
+
+		if (!f || getsockname(f->target.fd, (struct sockaddr *)&source,
+				      &(socklen_t){sizeof(source)}))
+			return f;
+		f->source_port = ntohs(source.sin6_port);
+		if (!s || tries == PORT_TRIES ||
+		    (isclr(s->newer, f->source_port) && isclr(s->older, f->source_port)))
+			return f;
+		proxy_flow_free(f);
+	}
+}
+
 static struct proxy_flow *dial(struct proxy_port *p, const struct sockaddr_in6 *client)
 {
 	struct proxy_route *r = p->route;
 	struct proxy_flow *f;
 	uint16_t tag, *place;
 
-	while (r->flow_count && r->flow_count >= r->flows_max)
-		proxy_flow_free(least_valuable(r));
-	f = proxy_flow_new(p, on_reply);
+	make_room(r);
+	f = open_on_rested_port(p);
 	if (!f)
 		return NULL;
 	f->peer = *client;

@@ -162,6 +162,17 @@ def check_flood_spares_poll(server):
     assert poller.recv(99) == b"late"
 
 
+def check_late_reply_reaches_no_other_client(server):
+    """Among so many random ports, about 18 would repeat."""
+    ports = set()
+    for host in range(1000):
+        with socket.socket(type=UDP) as poller:
+            poller.bind((f"127.1.{host // 250}.{host % 250 + 1}", 0))
+            poller.sendto(b"poll", (FRONT, 53))
+            ports.add(server.recvfrom(99)[1])
+    assert len(ports) == 1000, f"{1000 - len(ports)} unanswered ports were reused"
+
+
 def check(pid):
     control = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     wait(lambda: control.connect_ex(sys.argv[2]) == 0)
@@ -185,6 +196,7 @@ def check(pid):
         ask(client(UDP, 53), udp)
     assert ask(talker, udp) == seen, "a flood ended a conversation"
     check_flood_spares_poll(udp)  # of a known client, during the flood
+    check_late_reply_reaches_no_other_client(udp)
 
     udp.close()
     talker.send(b"lost")
