@@ -4,6 +4,7 @@
 #define FAKE_STATE_DIR
 #define FAKE_REGIONS
 #include "edge/agent/flows/flows.h"
+#include "edge/agent/segment/segment.h"
 #include "tests/unit/agent/far_region.h"
 
 static void tell_region(const char *name, bool is_dead, const struct node_id *down)
@@ -424,6 +425,34 @@ static void expect_progress(struct agent_drain_request request, const char *text
 	expect(0, text);
 }
 
+static void test_vip_when_its_only_region_is_unheard_then_no_edge_is_blamed(void **state)
+{
+	struct far f = far_region(1);
+	struct probed peer = {0};
+	struct agent *a;
+
+	node_ready(*state);
+	a = current->agent;
+	add_dns();
+	tell("nyc", &f, 1);
+	agent_segment_put(a, &(struct model_segment){.name = "lan"});
+	pump();
+	assert_int_equal(used(), 1);
+	for (size_t i = 0; i < a->world->view.node_count; i++)
+		a->world->node[i].node.has_segment = !a->world->node[i].is_summary;
+	HASH_ADD(hh, a->view->probed, addr, sizeof(peer.addr), &peer);
+	for (int is_unheard = 0; is_unheard < 2; is_unheard++) {
+		struct problem_list l = {0};
+
+		peer.is_region_unheard = is_unheard;
+		agent_segment_problems(a, false, &l);
+		assert_int_equal(l.count, !is_unheard);
+		problem_list_clear(&l);
+	}
+	HASH_DEL(a->view->probed, &peer);
+	node_stop(*state);
+}
+
 static void test_drain_when_an_edge_of_a_live_region_is_down_then_it_is_not_awaited(void **state)
 {
 	struct far f = far_region(3);
@@ -508,6 +537,7 @@ int main(void)
 		CASE(test_open_when_summaries_are_on_disk_then_routes_before_anyone_is_heard),
 		CASE(test_summary_when_it_cant_be_read_then_held_and_the_former_stays),
 		CASE(test_region_when_dead_and_no_node_is_left_then_deletions_do_not_wait),
+		CASE(test_vip_when_its_only_region_is_unheard_then_no_edge_is_blamed),
 		CASE(test_drain_when_an_edge_of_a_live_region_is_down_then_it_is_not_awaited),
 		CASE(test_drain_when_only_edges_are_drained_then_only_their_routes_count),
 		CASE(test_node_rm_when_live_nodes_do_not_answer_then_refused),
