@@ -38,6 +38,12 @@ KNOWN = [
         lambda case: case.has("protocol=udp flood=yes") and has_old_worker(case),
     ),
     Known(
+        "the last release may not translate a container's late reply after a VPN ends",
+        "promise 10: a reply from",
+        lambda case: case.has("fault=vpn-split protocol=udp app=polls")
+        and any(b.node.name in case.mesh.old for b in case.victims),
+    ),
+    Known(
         "on IPv6, the last release's relay ignores a UDP target that has restarted",
         "recovery: ",
         lambda case: any(
