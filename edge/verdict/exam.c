@@ -357,7 +357,9 @@ static enum fault partial_cause(const struct verdict_port *p, const struct verdi
 	if (p->l4_proto == IPPROTO_TCP)
 		return 5 * sign[DP_SIGN_ACCEPTED] > 4 * sign[DP_SIGN_OPENED] ? FAULT_PARTIAL
 									     : FAULT_NONE;
-	if (has_send_errors(p, x))
+	/* A container's counter includes answers to checks, and one reply may still be on its way. */
+	if (has_send_errors(p, x) || (x->is_guest && !x->is_answer_due && !x->filtered &&
+				      x->udp_sent > 1 && unreplied(p, x) == FAULT_REPLY_LOST))
 		return FAULT_REPLY_LOST;
 	if (x->is_guest)
 		return x->filtered || has_got_nothing ? FAULT_BLOCKED : FAULT_PARTIAL;

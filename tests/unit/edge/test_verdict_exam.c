@@ -144,6 +144,20 @@ static void test_the_first_admitted_client_is_not_blamed_for_dropped_strangers(v
 	assert_int_equal(verdict_examine(&port, &dropped.exam, now_ms).fault, FAULT_NONE);
 }
 
+/* The shortfall began just before the last served flow. */
+static void test_replies_that_a_container_has_sent_are_not_blamed_on_its_application(void **state)
+{
+	struct verdict_exam exam = {
+		.socket = VERDICT_SOCKET_FOUND, .is_guest = true, .udp_received = 6};
+
+	(void)state;
+	begin_shortfall(UDP);
+	port.round = (struct verdict_round){.sign = {[DP_SIGN_OPENED] = 6, [DP_SIGN_REQUEST] = 6}};
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
+	exam.udp_sent = 6;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_REPLY_LOST);
+}
+
 static void test_late_polls_do_not_prolong_a_failed_trial(void **state)
 {
 	struct verdict_exam exam = {ARRIVES};
@@ -573,6 +587,8 @@ static void test_only_an_unserved_flow_fails_a_trial_amid_a_hosts_send_errors(vo
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(
+			test_replies_that_a_container_has_sent_are_not_blamed_on_its_application),
 		cmocka_unit_test(
 			test_a_last_poll_amid_junk_is_not_lost_by_another_applications_errors),
 		cmocka_unit_test(
