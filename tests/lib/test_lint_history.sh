@@ -5,7 +5,7 @@
 # Idle: linters read no clock
 set -u
 # All lines from 6e16189 to this commit have passed. After enabling another check, run `make lint BASE=6e16189`.
-base=e2cbb47968a7a0e686813771dd631ff72a886f40
+base=398ce53303ad9153e8d1eda6e8803261dadbfb35
 name="lines newer than ${base:0:7} pass the linters"
 
 if ! git rev-parse -q --verify "$base^{commit}" >/dev/null 2>&1; then
