@@ -160,13 +160,15 @@ static int report_join(const struct ectl_line *l, struct ctl_client *c, struct j
 {
 	int rc = 0;
 
-	for (int i = 0; !rc && !j->heard && i < HEARD_S * 2; i++) {
-		usleep(i ? 500000 : 0);
+	/* A node that has responded can be suspect for a moment. Only the time in contact counts for the comparison. */
+	for (int with = 0, without = 0;
+	     !rc && !(with && j->is_removed) && with <= REMOVED_S * 2 && without < HEARD_S * 2;) {
+		usleep(with || without ? 500000 : 0);
 		rc = look_at_nodes(l, c, false, j, e);
-	}
-	for (int i = 0; !rc && j->heard && !j->is_removed && i < REMOVED_S * 2; i++) {
-		usleep(500000);
-		rc = look_at_nodes(l, c, false, j, e);
+		if (j->heard)
+			with++;
+		else
+			without++;
 	}
 	if (rc)
 		return rc;
