@@ -206,10 +206,6 @@ int ectl_drain_await(const struct ectl_line *l, struct ctl_client *c,
 	 ECTL_OWN(struct ectl_drain_options, wait_ms), .unit = ECTL_MILLISECONDS,                  \
 	 .max = ECTL_WAIT_MAX_MS, .implied = "forever"},                                           \
 	ECTL_FORCE
-#define ECTL_INTAKE_OPTIONS \
-	{"max-conns", "N", "limit on open connections, or off", ECTL_PARAM(max_conns)}, \
-	{"max-client-conns", "N", "the same for each client address", ECTL_PARAM(max_client_conns)}, \
-	{"standby", NULL, "use it only while no ordinary backend of its region is usable", ECTL_FLAG(standby)}
 /* clang-format on */
 /* "3 (2 TCP, 1 UDP)", "0" or "unknown", from the keys flows, tcp_flows and udp_flows. */
 const char *ectl_flows(const msgpack_object *map, char buf[ECTL_TEXT_MAX]);

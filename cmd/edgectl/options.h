@@ -63,4 +63,11 @@ struct ectl_option {
 #define ECTL_OWN(type, field) .place = ECTL_IN_OWN, ECTL_FIELD(type, field)
 #define ECTL_COMMON(field) .place = ECTL_IN_LINE, ECTL_FIELD(struct ectl_line, field)
 
+/* clang-format off */
+#define ECTL_INTAKE_OPTIONS \
+	{"max-conns", "N", "limit on open connections, or off", ECTL_PARAM(max_conns)}, \
+	{"max-client-conns", "N", "the same for each client address", ECTL_PARAM(max_client_conns)}, \
+	{"standby", NULL, "use it only while no ordinary backend of its region is usable", ECTL_FLAG(standby)}
+/* clang-format on */
+
 #endif
