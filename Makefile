@@ -51,7 +51,7 @@ Q := $(if $(V),,@)
 , := ,
 say = $(if $(V),,@printf '  %-7s %s\n' '$(1)' '$(2)')
 
-LIB_SRC  := $(filter-out cmd/edged.c cmd/edgefwd.c cmd/monitor/main.c cmd/labels/main.c cmd/proxy/% cmd/edgectl/%,$(sort $(wildcard \
+LIB_SRC  := $(filter-out cmd/%/main.c cmd/proxy/% cmd/edgectl/%,$(sort $(wildcard \
             $(foreach d,gossip store edge cmd,$(d)/*.c $(d)/*/*.c $(d)/*/*/*.c))))
 LIB_OBJ  := $(LIB_SRC:%.c=$(OUT)/%.o)
 CTL_OBJ  := $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard cmd/edgectl/*.c)))
@@ -143,9 +143,9 @@ $(call say,LD,$@)
 @mkdir -p $(@D)
 $(Q)$(CC) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $(filter %.o %.a,$^) $(PKG_LIBS)
 endef
-$(OUT)/edged: $(OUT)/cmd/edged.o $(OUT)/libedge.a
+$(OUT)/edged: $(OUT)/cmd/daemon/main.o $(OUT)/libedge.a
 	$(LINK)
-$(OUT)/edgefwd: $(OUT)/cmd/edgefwd.o $(OUT)/libedge.a
+$(OUT)/edgefwd: $(OUT)/cmd/forwarder/main.o $(OUT)/libedge.a
 	$(LINK)
 # Of the libraries only what it calls: it starts with each edged, and stays.
 $(OUT)/edgemon: ALL_LDFLAGS += -Wl,--as-needed

@@ -256,7 +256,7 @@ $(OUT)/long-timers/%.o: %.c Makefile
 	$(call say,CC,$< with long timers)
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(ALL_CFLAGS) -DFAILURE_TIMER_FACTOR=8 -MMD -MP -c $< -o $@
-$(OUT)/lab/long-timers/edged: $(OUT)/cmd/edged.o $(OUT)/tests/variants/explain.o $(LONG_TIMERS_OBJ) $(OUT)/libedge.a
+$(OUT)/lab/long-timers/edged: $(OUT)/cmd/daemon/main.o $(OUT)/tests/variants/explain.o $(LONG_TIMERS_OBJ) $(OUT)/libedge.a
 	$(LINK) -Wl,--wrap=verdict_examine
 $(OUT)/lab/long-timers/edgemon: $(OUT)/edgemon
 	@mkdir -p $(@D)
@@ -264,20 +264,22 @@ $(OUT)/lab/long-timers/edgemon: $(OUT)/edgemon
 $(OUT)/lab/speaks-%/version_built.o: tests/variants/speaks.c Makefile
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(ALL_CFLAGS) -DSPEAKS='$(subst -,$(,),$*)' -MMD -MP -c $< -o $@
-$(OUT)/lab/speaks-%/edged: $(OUT)/lab/speaks-%/version_built.o $(OUT)/cmd/edged.o $(LONG_TIMERS_OBJ) $(OUT)/libedge.a
+$(OUT)/lab/speaks-%/edged: $(OUT)/lab/speaks-%/version_built.o $(OUT)/cmd/daemon/main.o $(LONG_TIMERS_OBJ) $(OUT)/libedge.a
 	$(LINK)
-$(OUT)/lab/next/%: $(OUT)/cmd/%.o $(NEXT_OBJ) $(OUT)/libedge.a
+$(OUT)/lab/next/edged: $(OUT)/cmd/daemon/main.o $(NEXT_OBJ) $(OUT)/libedge.a
 	$(LINK)
-$(OUT)/lab/clsact/edgefwd: $(OUT)/cmd/edgefwd.o $(OUT)/tests/variants/no_tcx.o $(OUT)/libedge.a
+$(OUT)/lab/next/edgefwd: $(OUT)/cmd/forwarder/main.o $(NEXT_OBJ) $(OUT)/libedge.a
+	$(LINK)
+$(OUT)/lab/clsact/edgefwd: $(OUT)/cmd/forwarder/main.o $(OUT)/tests/variants/no_tcx.o $(OUT)/libedge.a
 	$(LINK) -Wl,--wrap=dp_kernel_probe
-$(OUT)/lab/fast/edgefwd: $(OUT)/cmd/edgefwd.o $(OUT)/tests/variants/fast_clock.o $(OUT)/libedge.a
+$(OUT)/lab/fast/edgefwd: $(OUT)/cmd/forwarder/main.o $(OUT)/tests/variants/fast_clock.o $(OUT)/libedge.a
 	$(LINK) -Wl,--wrap=clock_getres
 $(OUT)/lab/program_pool.so: tests/variants/program_pool.c $(wildcard tests/lib/bpf_keep.[ch] tests/lib/bpf_table.[ch])
 	$(call say,LD,$@)
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(ALL_CFLAGS) -fPIC -shared -o $@ $(filter %.c,$^) -lbpf -lsodium -lcmocka
 POISON_HOOKS := model_service_decode agent_vips_judge route_compute_from plan_diff plan_replay mapw_apply
-$(OUT)/lab/edged-poison: $(OUT)/cmd/edged.o $(OUT)/tests/variants/poison.o $(LONG_TIMERS_OBJ) $(OUT)/libedge.a
+$(OUT)/lab/edged-poison: $(OUT)/cmd/daemon/main.o $(OUT)/tests/variants/poison.o $(LONG_TIMERS_OBJ) $(OUT)/libedge.a
 	$(LINK) $(addprefix -Wl$(,)--wrap=,$(POISON_HOOKS))
 # An archive, so that a test that fakes the gossip core does not get the real one with these.
 $(GOSSIP_LIB): $(OUT)/tests/sim/blackbox_play.o $(OUT)/tests/sim/sim_check.o

@@ -10,13 +10,13 @@
 #ifndef CMD_DAEMON_DAEMON_H
 #define CMD_DAEMON_DAEMON_H
 
-#include "cmd/conf.h"
+#include "cmd/config/conf.h"
 #include "cmd/control/server.h"
-#include "cmd/keys.h"
+#include "cmd/daemon/keys.h"
 #include "cmd/mesh/invites.h"
 #include "cmd/monitor/child.h"
-#include "cmd/services_d.h"
-#include "cmd/watchdog.h"
+#include "cmd/daemon/services_d.h"
+#include "cmd/daemon/watchdog.h"
 #include "edge/base/log.h"
 #include "gossip/blackbox/blackbox.h"
 #include "gossip/crypto/writers.h"

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "cmd/daemon/daemon.h"
-#include "cmd/key_access.h"
+#include "cmd/daemon/key_access.h"
 
 #define FILES_WANTED 4096
 

@@ -6,14 +6,14 @@
 #include <sys/stat.h>
 
 #include "cmd/daemon/daemon.h"
-#include "cmd/machine.h"
+#include "cmd/config/machine.h"
 #include "edge/base/version.h"
 
 #define LEAVE_MS 300 /* for the word that we leave to get out, and again with the next probes */
 #define MACHINE_EVERY_MS 60000 /* how often the addresses of the machine are recorded */
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
 
-/* ---- the record of this machine (cmd/machine.h) follows its addresses */
+/* ---- the record of this machine (cmd/config/machine.h) follows its addresses */
 
 static void record_machine(uv_work_t *w)
 {

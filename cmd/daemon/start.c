@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "cmd/daemon/daemon.h"
-#include "cmd/machine.h"
-#include "cmd/mesh_check.h"
+#include "cmd/config/machine.h"
+#include "cmd/config/mesh_check.h"
 #include "edge/agent/flows/flows.h"
 #include "edge/base/version.h"
 #include "edge/model/share.h"

@@ -12,11 +12,11 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "cmd/conf.h"
+#include "cmd/config/conf.h"
 #include "cmd/edgectl/edgectl.h"
 #include "cmd/edgectl/mesh.h"
 #include "cmd/edgectl/port_test.h"
-#include "cmd/machine.h"
+#include "cmd/config/machine.h"
 #include "edge/forwarder/wanted/facts.h"
 #include "edge/os/kernel_version.h"
 #include "edge/os/run.h"

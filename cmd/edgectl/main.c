@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "cmd/edgectl/edgectl.h"
-#include "cmd/machine.h"
+#include "cmd/config/machine.h"
 #include "edge/base/version.h"
 
 #define NAGIOS_ANSWER_S 8 /* check_nrpe gives up after 10 s */

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cmd/conf.h"
+#include "cmd/config/conf.h"
 #include "cmd/edgectl/port_test.h"
 #include "cmd/mesh/invites.h"
 #include "cmd/rpc/wire.h"

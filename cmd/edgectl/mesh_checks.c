@@ -15,9 +15,9 @@
 #include <unistd.h>
 
 #include "bpf/abi/dp_abi.h"
-#include "cmd/conf.h"
-#include "cmd/floating_hook.h"
-#include "cmd/machine.h"
+#include "cmd/config/conf.h"
+#include "cmd/config/floating_hook.h"
+#include "cmd/config/machine.h"
 #include "edge/forwarder/loader/kernel.h"
 #include "edge/forwarder/wanted/facts.h"
 #include "edge/os/interface_of.h"

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/conf.h"
+#include "cmd/config/conf.h"
 #include "cmd/rpc/wire.h"
 #include "edge/os/resolve.h"
 #include "edge/base/duration.h"

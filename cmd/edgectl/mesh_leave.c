@@ -13,7 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cmd/machine.h"
+#include "cmd/config/machine.h"
 #include "edge/os/run.h"
 
 #define ENDED_S 15 /* until edged, and edgefwd, have ended */

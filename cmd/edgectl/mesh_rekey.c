@@ -14,7 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cmd/conf.h"
+#include "cmd/config/conf.h"
 #include "edge/os/run.h"
 #include "gossip/os/file.h"
 

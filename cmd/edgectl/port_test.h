@@ -10,7 +10,7 @@
 
 #include <net/if.h>
 
-#include "cmd/conf.h"
+#include "cmd/config/conf.h"
 #include "cmd/edgectl/edgectl.h"
 
 enum port_verdict { PORT_OPEN, PORT_BLOCKED, PORT_CLOSED, PORT_UNTESTED };

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cmd/conf.h"
+#include "cmd/config/conf.h"
 #include "cmd/labels/follow.h"
 #include "edge/base/log.h"
 #include "edge/base/version.h"

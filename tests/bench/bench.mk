@@ -32,7 +32,7 @@ bench-limits: lab
 BENCH := $(addprefix $(OUT)/tests/bench/,bench_prog bench_live udprtt)
 # edged with a stamp on what gossip tells it.
 GOSSIP_HOOKS := agent_event gossip_core_join gossip_loop_open
-$(OUT)/tests/bench/edged: $(OUT)/cmd/edged.o $(OUT)/tests/bench/gossip_hook.o $(OUT)/libedge.a
+$(OUT)/tests/bench/edged: $(OUT)/cmd/daemon/main.o $(OUT)/tests/bench/gossip_hook.o $(OUT)/libedge.a
 	$(LINK) $(addprefix -Wl$(,)--wrap=,$(GOSSIP_HOOKS))
 $(OUT)/tests/bench/gossip_bench: $(addprefix $(OUT)/tests/bench/gossip_,bench.o edged.o serf.o)
 	$(LINK)

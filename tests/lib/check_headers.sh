@@ -6,7 +6,7 @@ set -u
 out=${OUT:-build/std}
 bad=0
 cflags="$(pkg-config --cflags libbpf libuv msgpack sqlite3 libsodium inih jansson libmnl 2>/dev/null)"
-for h in gossip/*.h gossip/*/*.h gossip/*/*/*.h store/*.h edge/*/*.h edge/*/*/*.h cmd/*.h cmd/*/*.h bpf/abi/*.h tests/lib/*.h tests/sim/*.h; do
+for h in gossip/*.h gossip/*/*.h gossip/*/*/*.h store/*.h edge/*/*.h edge/*/*/*.h cmd/*/*.h bpf/abi/*.h tests/lib/*.h tests/sim/*.h; do
 	[ -e "$h" ] || continue
 	# shellcheck disable=SC2086
 	echo "#include \"$h\"" | gcc -std=gnu11 -D_GNU_SOURCE -iquote . -iquote "$out" $cflags -Wall -Wextra -Wno-unused-function -fsyntax-only -x c - ||

@@ -77,13 +77,15 @@ for room in base journal view backends maps regions link segment compute ops flo
 	may "edge/agent/$room" "edge/(base|os|model|route|plan|prober|verdict|ipc|maps|health)/|edge/agent/($below)|gossip/|bpf/abi/dp_flow_timeouts|bpf/abi/dp_hash|bpf/abi/dp_segment_abi"
 done
 may edge/agent          'edge/(base|os|model|route|plan|prober|verdict|ipc|maps|health|agent)/|gossip/|store/|bpf/abi/'
+may cmd/config          'cmd/config/|cmd/files/reader\.h|edge/(base|os|model|route|health|forwarder)/|edge/agent/agent\.h|gossip/(base|os|crypto)/'
+may cmd/forwarder       'cmd/config/|cmd/daemon/watchdog\.h|cmd/mesh/token\.h|edge/(base|ipc|forwarder)/|edge/health/host_addresses\.h'
 may cmd/daemon          'cmd/|edge/(base|model|health|agent)/|gossip/'
 may cmd/rpc             'cmd/rpc/|edge/(base|model|route|health)/|gossip/base/|bpf/abi/dp_abi'
 may cmd/mesh            'cmd/mesh/|edge/(base|model|agent)/|gossip/|bpf/abi/dp_invite_abi'
 may cmd/control         'cmd/(control|rpc|mesh)/|edge/(base|model|route|plan|maps|health|agent)/|gossip/|store/|bpf/abi/'
 may cmd/files           'cmd/(rpc|files)/|edge/(base|model|route|health)/|gossip/base/|bpf/abi/dp_abi'
-may cmd/edgectl         'cmd/(rpc|edgectl|files|mesh)/|cmd/(conf|floating_hook|machine)\.h|edge/(base|os|ipc|maps)/|gossip/os/|edge/health/(listener|host_addresses)\.h|edge/model/(ports|share)\.h|edge/forwarder/(wireguard/mesh_device|loader/kernel|wanted/facts)\.h|gossip/crypto/seal\.h|bpf/abi/'
-may cmd/labels          'cmd/(rpc|labels)/|cmd/conf\.h|edge/(base|model)/|edge/health/process_watch\.h'
+may cmd/edgectl         'cmd/(rpc|edgectl|files|mesh)/|cmd/config/(conf|floating_hook|machine)\.h|edge/(base|os|ipc|maps)/|gossip/os/|edge/health/(listener|host_addresses)\.h|edge/model/(ports|share)\.h|edge/forwarder/(wireguard/mesh_device|loader/kernel|wanted/facts)\.h|gossip/crypto/seal\.h|bpf/abi/'
+may cmd/labels          'cmd/(rpc|labels)/|cmd/config/conf\.h|edge/(base|model)/|edge/health/process_watch\.h'
 may cmd/proxy           'cmd/proxy/|edge/base/|edge/os/udp_connect\.h|edge/health/listener\.h|edge/ipc/proxy\.h'
 may cmd/monitor         'cmd/(rpc|monitor)/|edge/base/|gossip/base/err\.h'
 

@@ -12,7 +12,9 @@ PAGE=docs/how-to/upgrade.md
 source_of() { if [ "$1" = today ]; then cat "$2"; else git show "$1:$2"; fi; } # RELEASE FILE
 # Each of these prints lines of "PLACE|KEY", where PLACE is the first cell of the key's row on the page.
 conf_keys() { # RELEASE
-	source_of "$1" cmd/conf.c | sed -n 's/^\t{"\([a-z]*\)", "\([a-z_0-9]*\)",.*/`[\1]`|\2/p'
+	# Up to release 6c5eb43, the table is at the top of cmd/.
+	{ source_of "$1" cmd/config/conf.c 2>/dev/null || source_of "$1" cmd/conf.c; } |
+		sed -n 's/^\t{"\([a-z]*\)", "\([a-z_0-9]*\)",.*/`[\1]`|\2/p'
 }
 service_file_keys() { # RELEASE
 	{
@@ -35,7 +37,7 @@ page_names_new() { # LISTER RELEASE
 }
 
 # These two cases fail if a table changes its form, so that the patterns above find too little.
-finds_conf_keys() { [ "$(conf_keys today | wc -l)" = "$(sed -n '/ conf_keys\[\] = {/,/^};/p' cmd/conf.c | grep -cP '^\t[^ ]')" ]; }
+finds_conf_keys() { [ "$(conf_keys today | wc -l)" = "$(sed -n '/ conf_keys\[\] = {/,/^};/p' cmd/config/conf.c | grep -cP '^\t[^ ]')" ]; }
 finds_service_keys() {
 	local key
 	for key in vip weight cgroup $("${OUT:-build/std}/edgectl" service set --help | grep -oP '^  \K[a-z_0-9]+(?==)' || echo policies); do

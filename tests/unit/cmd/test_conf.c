@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "cmd/conf.h"
+#include "cmd/config/conf.h"
 #include "cmd/files/reader.h"
 
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "cmd/conf.h"
+#include "cmd/config/conf.h"
 #include "cmd/labels/listing.h"
 #include "cmd/rpc/containers.h"
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "cmd/machine.h"
+#include "cmd/config/machine.h"
 
 #define KEYS "\nkey aa\nkey bb\n"
 #define MACS "mac 02:00:00:00:00:01\nmac 02:00:00:00:00:02\n"

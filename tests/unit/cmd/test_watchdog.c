@@ -20,7 +20,7 @@
 
 #include <cmocka.h>
 
-#include "cmd/watchdog.h"
+#include "cmd/daemon/watchdog.h"
 #include "tests/unit/lib/fake_clock.h"
 
 #define LIMIT_MS 300

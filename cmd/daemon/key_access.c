@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-#include "cmd/key_access.h"
+#include "cmd/daemon/key_access.h"
 
 #include <errno.h>
 #include <fcntl.h>

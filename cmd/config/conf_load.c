@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Reads edge.conf, and checks that its keys fit together. */
-#include "cmd/conf_keys.h"
+#include "cmd/config/conf_keys.h"
 
 #include <sodium.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* cmd/edgefwd.c - the privileged keeper of the forwarder: options, configuration, signals. */
+/* cmd/forwarder/main.c - the privileged keeper of the forwarder: options, configuration, signals. */
 #include <errno.h>
 #include <getopt.h>
 #include <pwd.h>
@@ -9,12 +9,12 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "cmd/conf.h"
-#include "cmd/floating_hook.h"
-#include "cmd/machine.h"
+#include "cmd/config/conf.h"
+#include "cmd/config/floating_hook.h"
+#include "cmd/config/machine.h"
 #include "cmd/mesh/token.h"
-#include "cmd/mesh_check.h"
-#include "cmd/watchdog.h"
+#include "cmd/config/mesh_check.h"
+#include "cmd/daemon/watchdog.h"
 #include "edge/base/log.h"
 #include "edge/base/version.h"
 #include "edge/forwarder/loader/kernel.h"

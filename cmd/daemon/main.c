@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* cmd/edged.c - the command line of edged. The daemon itself is in cmd/daemon. */
+/* cmd/daemon/main.c - the command line of edged. */
 #include <errno.h>
 #include <getopt.h>
 #include <string.h>
 
 #include "cmd/daemon/daemon.h"
-#include "cmd/machine.h"
-#include "cmd/mesh_check.h"
-#include "cmd/share_check.h"
+#include "cmd/config/machine.h"
+#include "cmd/config/mesh_check.h"
+#include "cmd/config/share_check.h"
 #include "edge/base/version.h"
 
 #define CONF_PATH "/etc/edge/edge.conf"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-#include "cmd/keys.h"
+#include "cmd/daemon/keys.h"
 
 #include <errno.h>
 #include <stdio.h>

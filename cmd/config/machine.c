@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-#include "cmd/machine.h"
+#include "cmd/config/machine.h"
 
 #include <fcntl.h>
 #include <linux/ethtool.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-#include "cmd/conf.h"
+#include "cmd/config/conf.h"
 
 #include <errno.h>
 #include <sodium.h>
@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/conf_keys.h"
+#include "cmd/config/conf_keys.h"
 #include "cmd/files/reader.h"
-#include "cmd/floating_hook.h"
+#include "cmd/config/floating_hook.h"
 #include "edge/base/duration.h"
 #include "edge/model/share.h"
 

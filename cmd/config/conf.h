@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* cmd/conf.h - the one configuration file (INI, by inih) of edged and edgefwd, described by one table of keys.
+/* cmd/config/conf.h - the one configuration file (INI, by inih) of edged and edgefwd, described by one table of keys.
  *
  * All or nothing: the first fault ends it with "FILE:LINE: KEY: got 'X', want Y" (-EINVAL), and ret_conf is untouched.
  * Unknown sections and keys, doubled keys and values, and missing required keys are faults. Keys marked * may repeat, one
@@ -20,8 +20,8 @@
  * [forwarder]  socket (/run/edge/edgefwd.sock), pin_dir (/sys/fs/bpf/edge), user (edge), rows, services, backends,
  *              nodes, pages, flows, flows_new, clients, xdp (auto | native | generic | off)
  */
-#ifndef CMD_CONF_H
-#define CMD_CONF_H
+#ifndef CMD_CONFIG_CONF_H
+#define CMD_CONFIG_CONF_H
 
 #include <stdio.h>
 

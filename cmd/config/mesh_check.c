@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-#include "cmd/mesh_check.h"
+#include "cmd/config/mesh_check.h"
 
 #include <errno.h>
 #include <sodium.h>

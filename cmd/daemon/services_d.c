@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-#include "cmd/services_d.h"
+#include "cmd/daemon/services_d.h"
 
 #include <dirent.h>
 #include <errno.h>

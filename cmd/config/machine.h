@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* cmd/machine.h - recognises a machine that was started from a copy of another node's disk.
+/* cmd/config/machine.h - recognises a machine that was started from a copy of another node's disk.
  *
  * A copy has the original's WireGuard key, so its first handshake takes a tunnel from the original. The check
  * therefore uses local facts only, and both daemons run it before they touch the network.
@@ -13,10 +13,10 @@
  *          Without the file (first start, upgrade, restored keys) no machine is a copy.
  * Threads  re-entrant; the calls block on the disk, and send no packet
  */
-#ifndef CMD_MACHINE_H
-#define CMD_MACHINE_H
+#ifndef CMD_CONFIG_MACHINE_H
+#define CMD_CONFIG_MACHINE_H
 
-#include "cmd/conf.h"
+#include "cmd/config/conf.h"
 
 #define MACHINE_FILE "machine"
 #define MACHINE_FACTS_MAX 4096 /* bytes; further network cards are left out */

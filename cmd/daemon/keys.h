@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* cmd/keys.h - the key ring (gossip/crypto/keyring.h) in the daemon: its file, its timer, its log lines, the loop it sends by.
+/* cmd/daemon/keys.h - the key ring (gossip/crypto/keyring.h) in the daemon: its file, its timer, its log lines, the loop it sends by.
  *
  * Order    keys_open() when the core has its records; keys_start() when the loop is there, held; ready_cb when the keys let the node
  *          speak, at once or half a second later. keys_stop() closes the timer, keys_free() when the event loop has ended
  * Threads  the loop's thread
  */
-#ifndef CMD_KEYS_H
-#define CMD_KEYS_H
+#ifndef CMD_DAEMON_KEYS_H
+#define CMD_DAEMON_KEYS_H
 
 #include <uv.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-#include "cmd/floating_hook.h"
+#include "cmd/config/floating_hook.h"
 
 #include <errno.h>
 #include <grp.h>

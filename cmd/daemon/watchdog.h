@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* cmd/watchdog.h - a daemon whose event loop stands still ends itself, and is started again by who watches it.
+/* cmd/daemon/watchdog.h - a daemon whose event loop stands still ends itself, and is started again by who watches it.
  *
  * A thread looks whether the loop's own timer has fired since it looked last. After `limit_ms` of the thread's own time without
  * one it says so on stderr and abort()s: the core file shows where the loop stood. Time in which the whole process did not run
@@ -8,8 +8,8 @@
  * Threads   one of its own, that touches nothing but a counter and stderr
  * Limits    one watchdog a process
  */
-#ifndef CMD_WATCHDOG_H
-#define CMD_WATCHDOG_H
+#ifndef CMD_DAEMON_WATCHDOG_H
+#define CMD_DAEMON_WATCHDOG_H
 
 #include <uv.h>
 

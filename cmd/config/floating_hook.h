@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* cmd/floating_hook.h - checks [edge] floating_hook and its user on this machine. */
-#ifndef CMD_FLOATING_HOOK_H
-#define CMD_FLOATING_HOOK_H
+/* cmd/config/floating_hook.h - checks [edge] floating_hook and its user on this machine. */
+#ifndef CMD_CONFIG_FLOATING_HOOK_H
+#define CMD_CONFIG_FLOATING_HOOK_H
 
 #include <sys/types.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-#include "cmd/watchdog.h"
+#include "cmd/daemon/watchdog.h"
 
 #include <errno.h>
 #include <pthread.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-#include "cmd/share_check.h"
+#include "cmd/config/share_check.h"
 
 #include <errno.h>
 #include <fnmatch.h>

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* cmd/conf_keys.h - the table of the keys of edge.conf. conf.c defines it, and conf_load.c applies it to a file. */
-#ifndef CMD_CONF_KEYS_H
-#define CMD_CONF_KEYS_H
+/* cmd/config/conf_keys.h - the table of the keys of edge.conf. conf.c defines it, and conf_load.c applies it to a file. */
+#ifndef CMD_CONFIG_CONF_KEYS_H
+#define CMD_CONFIG_CONF_KEYS_H
 
 #include <errno.h>
 
-#include "cmd/conf.h"
+#include "cmd/config/conf.h"
 
 /* KEY_LAST_COUNTS: scripts may append the key to a file in which `mesh join` has set it. */
 enum { KEY_REQUIRED = 1, KEY_REPEAT = 2, KEY_LAST_COUNTS = 4 };

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* cmd/services_d.h - files that declare this node's own backends (services.d): read at start and on reload.
+/* cmd/daemon/services_d.h - files that declare this node's own backends (services.d): read at start and on reload.
  *
  * DIR/NAME.conf, by name, in the format of cmd/files/declared.h, backends alone. What a file declares is made so, in place; what no
  * file declares any more goes, if it came from one. A file that is wrong changes nothing: what it declared stays, and while there
  * is one nothing goes. It is named in the log and among the agent's problems, and tried again every SERVICES_D_RETRY_MS, for its
  * service may still come from other nodes. No directory: no files.
  */
-#ifndef CMD_SERVICES_D_H
-#define CMD_SERVICES_D_H
+#ifndef CMD_DAEMON_SERVICES_D_H
+#define CMD_DAEMON_SERVICES_D_H
 
 #include "edge/agent/agent.h"
 
