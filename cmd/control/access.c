@@ -8,34 +8,15 @@
 
 #include "cmd/control/peer.h"
 
-/* A method that is not listed here is refused to read-only clients. The capture methods are not listed, because they reveal the
- * packets of clients. */
-static const char *const read_methods[] = {
-	"status",	"node.list",	"node.show",   "service.list",	  "service.show",
-	"backend.list", "backend.show", "filter.list", "route.show",	  "export",
-	"stats",	"reach",	"events",      "verify",	  "plan",
-	"converged",	"keys.list",	"mesh.tokens", "quarantine.list", "drain.progress",
-	"trace",	"hist.show",	"history",
-};
-
-static bool only_reads(const char *method, const struct ctl_args *a)
-{
-	if (!strcmp(method, "apply"))
-		return !strcmp(a->verb, "look");
-	for (size_t i = 0; i < sizeof(read_methods) / sizeof(read_methods[0]); i++)
-		if (!strcmp(method, read_methods[i]))
-			return true;
-	return false;
-}
-
-int ctl_access_check(const struct peer *p, const char *method, const struct ctl_args *a,
+int ctl_access_check(const struct peer *p, enum ctl_access access, const struct ctl_args *a,
 		     struct err *e)
 {
 	const char *group = p->ctl->cfg.group;
 
 	if ((a->has & CTL_PROXY) && p->uid != 0)
 		return err_set(e, -EACCES, "only root can add or change a proxied backend");
-	if (!p->is_read_only || only_reads(method, a))
+	if (!p->is_read_only || access == CTL_ACCESS_READ ||
+	    (access == CTL_ACCESS_PREVIEW && !strcmp(a->verb, "look")))
 		return 0;
 	return err_set(e, -EACCES,
 		       "permission denied: you have read-only access; run this command as root%s%s",

@@ -5,23 +5,8 @@
 
 #include "cmd/control/internal.h"
 
-struct done;
-struct verb {
-	const char *method;
-	int (*fn)(struct agent *agent, const struct ctl_args *a, const struct done *d,
-		  struct err *e);
-	bool is_drained; /* of the methods that drain or undrain */
-	enum agent_drain_scope scope;
-};
-
-struct done {
-	const struct verb *verb;
-	agent_cb cb;
-	void *arg;
-};
-
-static int service_add(struct agent *agent, const struct ctl_args *a, const struct done *d,
-		       struct err *e)
+int ctl_service_add(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+		    struct err *e)
 {
 	struct model_service s;
 	int rc = ctl_args_service(a, &s, e);
@@ -36,8 +21,8 @@ static int edit_service(const void *args, struct model_service *s, struct err *e
 	return ctl_args_service_set(args, s, e);
 }
 
-static int service_set(struct agent *agent, const struct ctl_args *a, const struct done *d,
-		       struct err *e)
+int ctl_service_set(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+		    struct err *e)
 {
 	const char *policy[MODEL_POLICIES_MAX];
 	struct agent_service_edit edit = {a->name, edit_service, a, !strcmp(a->verb, "force")};
@@ -54,8 +39,8 @@ static int service_set(struct agent *agent, const struct ctl_args *a, const stru
 	return 0;
 }
 
-static int filter_add(struct agent *agent, const struct ctl_args *a, const struct done *d,
-		      struct err *e)
+int ctl_filter_add(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+		   struct err *e)
 {
 	struct model_filter f;
 	int rc = ctl_args_filter(a, &f, e);
@@ -65,8 +50,8 @@ static int filter_add(struct agent *agent, const struct ctl_args *a, const struc
 	return rc;
 }
 
-static int filter_rm(struct agent *agent, const struct ctl_args *a, const struct done *d,
-		     struct err *e)
+int ctl_filter_rm(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+		  struct err *e)
 {
 	struct model_filter f;
 	const struct agent_filter_choice choice = {
@@ -81,16 +66,16 @@ static int filter_rm(struct agent *agent, const struct ctl_args *a, const struct
 	return rc;
 }
 
-static int service_rm(struct agent *agent, const struct ctl_args *a, const struct done *d,
-		      struct err *e)
+int ctl_service_rm(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+		   struct err *e)
 {
 	(void)e;
 	agent_service_rm(agent, a->name, d->cb, d->arg);
 	return 0;
 }
 
-static int backend_add(struct agent *agent, const struct ctl_args *a, const struct done *d,
-		       struct err *e)
+int ctl_backend_add(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+		    struct err *e)
 {
 	struct model_backend b;
 	int rc = ctl_args_backend(a, &b, e);
@@ -100,8 +85,8 @@ static int backend_add(struct agent *agent, const struct ctl_args *a, const stru
 	return rc;
 }
 
-static int backend_rm(struct agent *agent, const struct ctl_args *a, const struct done *d,
-		      struct err *e)
+int ctl_backend_rm(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+		   struct err *e)
 {
 	(void)e;
 	agent_backend_rm(agent, a->spec, d->cb, d->arg);
@@ -127,8 +112,8 @@ static struct agent_backend_edit backend_edit_of(const struct ctl_args *a,
 					   .is_forced = !strcmp(a->verb, "force")};
 }
 
-static int backend_set(struct agent *agent, const struct ctl_args *a, const struct done *d,
-		       struct err *e)
+int ctl_backend_set(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+		    struct err *e)
 {
 	struct model_check check = {0};
 	struct agent_backend_edit edit = backend_edit_of(a, &check);
@@ -139,8 +124,8 @@ static int backend_set(struct agent *agent, const struct ctl_args *a, const stru
 	return 0;
 }
 
-static int publish_check(struct agent *agent, const struct ctl_args *a, const struct done *d,
-			 struct err *e)
+int ctl_publish_check(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+		      struct err *e)
 {
 	struct ctl_args added = *a; /* as service.set and backend.add take them */
 	struct agent_publication p = {
@@ -157,18 +142,19 @@ static int publish_check(struct agent *agent, const struct ctl_args *a, const st
 	return 0;
 }
 
-static int backend_drain(struct agent *agent, const struct ctl_args *a, const struct done *d,
-			 struct err *e)
+static int backend_drain(struct agent *agent, bool is_drained, const struct ctl_args *a,
+			 const struct ctl_done *d, struct err *e)
 {
 	struct agent_order order = {
 		.author = a->author, .reason = a->reason, .seconds = a->seconds};
 
 	(void)e;
-	agent_backend_drain(agent, a->spec, d->verb->is_drained, &order, d->cb, d->arg);
+	agent_backend_drain(agent, a->spec, is_drained, &order, d->cb, d->arg);
 	return 0;
 }
 
-static int drain(struct agent *agent, const struct ctl_args *a, const struct done *d, struct err *e)
+static int drain(struct agent *agent, enum agent_drain_scope scope, bool is_drained,
+		 const struct ctl_args *a, const struct ctl_done *d, struct err *e)
 {
 	struct agent_order order = {
 		.author = a->author, .reason = a->reason, .seconds = a->seconds};
@@ -177,12 +163,48 @@ static int drain(struct agent *agent, const struct ctl_args *a, const struct don
 		return err_set(e, -EINVAL, "--edge-only cannot be used with --backends-only");
 	if (a->edge_only || a->backends_only)
 		order.part = a->edge_only ? MODEL_DRAIN_EDGE : MODEL_DRAIN_BACKENDS;
-	agent_drain(agent, d->verb->scope, a->name, d->verb->is_drained, &order, d->cb, d->arg);
+	agent_drain(agent, scope, a->name, is_drained, &order, d->cb, d->arg);
 	return 0;
 }
 
-static int node_rm(struct agent *agent, const struct ctl_args *a, const struct done *d,
+int ctl_backend_drain(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+		      struct err *e)
+{
+	return backend_drain(agent, true, a, d, e);
+}
+
+int ctl_backend_undrain(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+			struct err *e)
+{
+	return backend_drain(agent, false, a, d, e);
+}
+
+int ctl_node_drain(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
 		   struct err *e)
+{
+	return drain(agent, AGENT_DRAIN_NODE, true, a, d, e);
+}
+
+int ctl_node_undrain(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+		     struct err *e)
+{
+	return drain(agent, AGENT_DRAIN_NODE, false, a, d, e);
+}
+
+int ctl_region_drain(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+		     struct err *e)
+{
+	return drain(agent, AGENT_DRAIN_REGION, true, a, d, e);
+}
+
+int ctl_region_undrain(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+		       struct err *e)
+{
+	return drain(agent, AGENT_DRAIN_REGION, false, a, d, e);
+}
+
+int ctl_node_rm(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+		struct err *e)
 {
 	struct agent_order order = {.author = a->author, .reason = a->reason};
 
@@ -192,69 +214,28 @@ static int node_rm(struct agent *agent, const struct ctl_args *a, const struct d
 	return 0;
 }
 
-static int node_restore(struct agent *agent, const struct ctl_args *a, const struct done *d,
-			struct err *e)
+int ctl_node_restore(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+		     struct err *e)
 {
 	(void)e;
 	agent_node_restore(agent, a->name, d->cb, d->arg);
 	return 0;
 }
 
-static int node_replace(struct agent *agent, const struct ctl_args *a, const struct done *d,
-			struct err *e)
+int ctl_node_replace(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+		     struct err *e)
 {
 	(void)e;
 	agent_node_replace(agent, !strcmp(a->verb, "force"), d->cb, d->arg);
 	return 0;
 }
 
-static int quarantine_release(struct agent *agent, const struct ctl_args *a, const struct done *d,
-			      struct err *e)
+int ctl_quarantine_release(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+			   struct err *e)
 {
 	int rc = agent_quarantine_release(agent, a->spec, e);
 
 	if (!rc)
 		d->cb(0, "released from quarantine and applied again", d->arg);
 	return rc;
-}
-
-static const struct verb verbs[] = {
-	{"service.add", .fn = service_add},
-	{"service.rm", .fn = service_rm},
-	{"service.set", .fn = service_set},
-	{"filter.add", .fn = filter_add},
-	{"filter.rm", .fn = filter_rm},
-	{"filter.flush", .fn = filter_rm},
-	{"backend.add", .fn = backend_add},
-	{"backend.rm", .fn = backend_rm},
-	{"backend.set", .fn = backend_set},
-	{"publish.check", .fn = publish_check},
-	{"backend.drain", .fn = backend_drain, .is_drained = true},
-	{"backend.undrain", .fn = backend_drain, .is_drained = false},
-	{"node.drain", .fn = drain, .is_drained = true, .scope = AGENT_DRAIN_NODE},
-	{"node.undrain", .fn = drain, .is_drained = false, .scope = AGENT_DRAIN_NODE},
-	{"node.rm", .fn = node_rm},
-	{"node.replace", .fn = node_replace},
-	{"node.restore", .fn = node_restore},
-	{"region.drain", .fn = drain, .is_drained = true, .scope = AGENT_DRAIN_REGION},
-	{"region.undrain", .fn = drain, .is_drained = false, .scope = AGENT_DRAIN_REGION},
-	{"quarantine.release", .fn = quarantine_release},
-};
-
-static const struct verb *find(const char *method)
-{
-	for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)
-		if (strcmp(verbs[i].method, method) == 0)
-			return &verbs[i];
-	return NULL;
-}
-
-int ctl_verb(struct agent *agent, const char *method, const struct ctl_args *a, agent_cb cb,
-	     void *arg, struct err *e)
-{
-	const struct verb *v = find(method);
-	const struct done d = {.verb = v, .cb = cb, .arg = arg};
-
-	return v ? v->fn(agent, a, &d, e)
-		 : err_set(e, -ENOSYS, "%s is not a method that makes changes", method);
 }

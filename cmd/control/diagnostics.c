@@ -21,7 +21,7 @@
 
 /* ---- histogram */
 
-static int hist_on(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
+int ctl_hist_on(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
 {
 	uint32_t every = a->has & CTL_BIT(every) ? (uint32_t)a->every : EVERY_DEFAULT;
 	char text[96];
@@ -34,7 +34,7 @@ static int hist_on(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
 	return 0;
 }
 
-static int hist_off(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
+int ctl_hist_off(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
 {
 	int rc = agent_hist_set(ctl_ask_config(ask)->agent, 0, e);
 
@@ -67,7 +67,7 @@ static void put_hist(const struct hist *h, struct ctl_out *o)
 	ctl_end(o);
 }
 
-static int hist_show(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
+int ctl_hist_show(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
 {
 	struct hist h[DP_HOOK_COUNT];
 	struct ctl_out *o;
@@ -107,7 +107,7 @@ static int reason_bits(const struct ctl_texts *names, uint64_t ret_bits[2], stru
 	return 0;
 }
 
-static int capture_start(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
+int ctl_capture_start(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
 {
 	struct capture_config c = {.every = a->has & CTL_BIT(every) ? (uint32_t)a->every : 1};
 	struct ctl_out *o;
@@ -186,50 +186,18 @@ static void on_batch(int status, const struct capture_batch *b, void *arg)
 	ctl_ask_end(ask);
 }
 
-static int capture_next(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
+int ctl_capture_read(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
 {
 	(void)a;
 	return agent_capture_read(ctl_ask_config(ask)->agent, ctl_ask_client(ask), on_batch, ask,
 				  e);
 }
 
-static int capture_stop(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
+int ctl_capture_stop(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
 {
 	(void)a;
 	(void)e;
 	agent_capture_stop(ctl_ask_config(ask)->agent, ctl_ask_client(ask));
 	ctl_ask_text(ask, "capture is off");
 	return 0;
-}
-
-/* ---- methods */
-
-static const struct see {
-	const char *method;
-	ctl_see_fn fn;
-} sees[] = {
-	{"hist.on", hist_on},
-	{"hist.off", hist_off},
-	{"hist.show", hist_show},
-	{"capture.start", capture_start},
-	{"capture.read", capture_next},
-	{"capture.stop", capture_stop},
-	{"trace", ctl_trace},
-	{"backend.probe", ctl_backend_probe},
-	{"apply", ctl_apply},
-	{"containers.report", ctl_containers_report},
-	{"drain.progress", ctl_drain_progress},
-};
-
-ctl_see_fn ctl_see_find(const char *method)
-{
-	for (size_t i = 0; i < sizeof(sees) / sizeof(sees[0]); i++)
-		if (strcmp(sees[i].method, method) == 0)
-			return sees[i].fn;
-	return NULL;
-}
-
-void ctl_see_gone(const struct ctl_config *cfg, const void *client)
-{
-	agent_capture_stop(cfg->agent, client);
 }

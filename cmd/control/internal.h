@@ -6,7 +6,7 @@
 #include <sys/un.h>
 
 #include "cmd/control/server.h"
-#include "cmd/rpc/args.h"
+#include "cmd/rpc/method_table.h"
 #include "cmd/rpc/wire.h"
 #include "edge/agent/flows/flows.h"
 
@@ -23,7 +23,7 @@ int ctl_socket_open(const struct ctl_config *cfg, struct ctl_socket *ret_file, i
 		    struct err *e);
 void ctl_socket_remove(const struct ctl_socket *file);
 
-/* ---- methods: fill the open map of the result. 0 | negative errno with e set. */
+/* ---- snapshot.c */
 struct ctl_use { /* what this region's routes make of a backend: the best over its families */
 	const struct route_entry *entry; /* both NULL unless is_known */
 	const struct route_choice *choice;
@@ -59,48 +59,16 @@ bool ctl_is_self(const struct ctl_look *l, const struct node_id *id);
 const struct route_node *ctl_look_node(const struct ctl_look *l,
 				       const struct node_id *id); /* or NULL */
 
-typedef int ctl_look_fn(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-			struct err *e);
-ctl_look_fn ctl_status;
-ctl_look_fn ctl_node_list;
-ctl_look_fn ctl_node_show;
-ctl_look_fn ctl_service_list;
-ctl_look_fn ctl_backend_list;
-ctl_look_fn ctl_service_show;
-ctl_look_fn ctl_backend_show;
-ctl_look_fn ctl_filter_list;
-ctl_look_fn ctl_route_show;
-ctl_look_fn ctl_stats;
-ctl_look_fn ctl_reach;
-ctl_look_fn ctl_events;
-/* whatif.c */
-ctl_look_fn ctl_plan;
-ctl_look_fn ctl_verify;
-ctl_look_fn ctl_converged;
 void ctl_put_unheard(const struct route_view *v, struct ctl_out *o);
-/* keys.c */
-ctl_look_fn ctl_keys_list;
-ctl_look_fn ctl_keys_export;
-ctl_look_fn ctl_keys_add;
-ctl_look_fn ctl_keys_use;
-ctl_look_fn ctl_keys_rm;
-/* mesh.c */
-ctl_look_fn ctl_mesh_invite;
-ctl_look_fn ctl_mesh_tokens;
-ctl_look_fn ctl_mesh_revoke;
-ctl_look_fn ctl_mesh_endpoint;
-ctl_look_fn ctl_mesh_key;
-ctl_look_fn ctl_quarantine_list;
 
 /* problem_output.c: "problems" and "problem_list", with the affected services. */
 void ctl_put_problem_list(const struct ctl_look *l, const struct problem_list *p,
 			  struct ctl_out *o);
 
-/* outcomes.c: the key "outcomes" into the open map, and the method `history`. */
+/* outcomes.c: the key "outcomes" into the open map. */
 void ctl_put_service_outcomes(const struct ctl_look *l, const char *service, struct ctl_out *o);
 void ctl_put_backend_outcomes(const struct ctl_look *l, const struct route_backend *b,
 			      struct ctl_out *o);
-ctl_look_fn ctl_history;
 
 /* drains.c */
 void ctl_put_drained(const struct route_node *n, struct ctl_out *o); /* n may be NULL */
@@ -128,13 +96,8 @@ size_t ctl_find_backend(const struct ctl_look *l, const char *spec);
 void ctl_complete_spec(struct agent *agent, char spec[CTL_SPEC_MAX]);
 void ctl_put_gossip_counters(const struct ctl_look *l, struct ctl_out *o);
 
-/* ---- changes.c. 0: the agent has it and will call cb once (or has done so already); else e says what was wrong with
- * the arguments, and cb is not called. */
-int ctl_verb(struct agent *agent, const char *method, const struct ctl_args *a, agent_cb cb,
-	     void *arg, struct err *e);
-
-/* ---- diagnostics.c, trace.c: methods that may be answered later. A question outlives its client; whoever took it ends it
- * once, by ctl_ask_end() or ctl_ask_refuse(). */
+/* ---- peer.c: a request, which may be answered later and outlives its client. The handler that takes it ends it once, by
+ * ctl_ask_end() or ctl_ask_refuse(). */
 struct ctl_ask;
 /* The open map of the result; NULL: nobody waits any more, end it all the same. */
 struct ctl_out *ctl_ask_begin(struct ctl_ask *ask);
@@ -144,7 +107,7 @@ void ctl_ask_refuse(struct ctl_ask *ask, int err, const char *text);
 const struct ctl_config *ctl_ask_config(const struct ctl_ask *ask); /* NULL: nobody waits */
 /* An operator has changed something, or could not. */
 void ctl_ask_log(const struct ctl_ask *ask, int status);
-/* The client, for what is kept for it until ctl_see_gone(). */
+/* Identifies the client as the owner of a capture, which ends with the connection. */
 const void *ctl_ask_client(const struct ctl_ask *ask);
 
 /* ---- child.c. fn runs in a child process, which has a copy of everything: it packs one value, or fails with e set.
@@ -164,28 +127,32 @@ int ctl_child_start(uv_loop_t *uv, ctl_child_fn fn, void *fn_arg, ctl_child_cb e
 /* Nobody waits for it any more. end_cb is called all the same, soon. */
 void ctl_child_kill(struct ctl_child *c);
 
-/* 0: the question is taken. Else e says why not, and it is the caller's. */
-typedef int (*ctl_see_fn)(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
-ctl_see_fn ctl_see_find(const char *method); /* or NULL */
-void ctl_see_gone(const struct ctl_config *cfg, const void *client);
-int ctl_trace(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
-/* port_probe.c */
-int ctl_backend_probe(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
+/* ---- the handlers of cmd/rpc/method_table.h */
+/* Fills the open map of the result. Returns 0, or a negative errno with e set. */
+typedef int ctl_look_fn(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
+			struct err *e);
+typedef ctl_look_fn ctl_counted_fn, ctl_forked_fn;
+/* Returns 0 if it has taken the request. Otherwise the caller refuses the request with e. */
+typedef int ctl_async_fn(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
+struct ctl_done {
+	agent_cb cb;
+	void *arg;
+};
+/* Returns 0 if d->cb has been called, or will be called once. Otherwise it sets e. *d is valid only during the call. */
+typedef int ctl_change_fn(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+			  struct err *e);
+#define CTL_DECLARE(name, access, kind, handler, needs, optional) ctl_##kind##_fn handler;
+CTL_METHODS(CTL_DECLARE)
+#undef CTL_DECLARE
 
 /* ---- flows.c */
-/* True if the method is to be answered with flow counts: by ctl_flows_look(), which takes the question like a ctl_see_fn. */
-bool ctl_wants_flows(const char *method, const struct ctl_args *a);
-int ctl_flows_look(const char *method, const struct ctl_args *a, struct ctl_ask *ask,
-		   struct err *e);
+struct agent_backend_flows ctl_flows_key(const struct route_view *v, size_t backend_idx);
+int ctl_flows_cmp(const void *x, const void *y); /* the order of the keys in ctl_look.flows */
 /* The counts of a backend into the open map, if the call asked for counts. */
 void ctl_put_flows(const struct ctl_look *l, size_t backend_idx, struct ctl_out *o);
-int ctl_drain_progress(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
 
-/* ---- containers.c */
-int ctl_containers_report(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
-
-/* ---- apply.c */
-int ctl_apply(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
-ctl_look_fn ctl_export;
+/* ---- counted.c: takes the request as a ctl_async_fn does, and calls put when the flows are counted. */
+int ctl_flows_look(ctl_counted_fn *put, const struct ctl_args *a, struct ctl_ask *ask,
+		   struct err *e);
 
 #endif

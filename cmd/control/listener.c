@@ -39,19 +39,6 @@ static void on_peer_handle_closed(uv_handle_t *h)
 	maybe_closed(c);
 }
 
-void ctl_peer_close(struct peer *p)
-{
-	if (p->is_closing)
-		return;
-	p->is_closing = true;
-	ctl_peer_abandon(p);
-	if (p->is_counted)
-		p->ctl->count--;
-	p->is_counted = false;
-	uv_close((uv_handle_t *)&p->pipe, on_peer_handle_closed);
-	uv_close((uv_handle_t *)&p->timer, on_peer_handle_closed);
-}
-
 /* ---- clients */
 
 static uint32_t idle_ms(const struct ctl *c)
@@ -81,6 +68,8 @@ static struct peer *peer_new(struct ctl *c)
 	if (!p)
 		return NULL;
 	p->ctl = c;
+	p->sent_cb = ctl_peer_serve;
+	p->closed_cb = on_peer_handle_closed;
 	p->pipe.data = p->timer.data = p;
 	p->open_handles = 2;
 	ctl_out_init(&p->out);

@@ -5,7 +5,7 @@
  *           at most CTL_REQUEST_MAX bytes, one outstanding per client, CTL_IDLE_MS idle, and as long for a request to arrive. When
  *           all slots are taken, the user that holds the most loses one to a new client (cmd/control/access.c). A malformed request gets an error
  *           reply (id 0 where it has none), then the connection is closed. Nothing a client sends can stop the daemon.
- * Params    one map; what each method takes stands in one table (cmd/rpc/args.h). Unknown and doubled ones are refused.
+ * Params    one map; what each method takes stands in one table (cmd/rpc/method_table.h). Unknown and doubled ones are refused.
  * Error     nil, or a map {code: positive errno, text: sentence}
  * Results   maps; their fields are listed at the top of cmd/control/status.c, lists.c, stats.c and in docs/reference/json.md
  * Methods   all of docs/reference/json.md, *Control socket*

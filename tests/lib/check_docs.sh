@@ -56,8 +56,8 @@ while IFS=: read -r file line command; do
 	fi
 done < <(search -noP '(`|^ *)\Kedgectl [a-z]+( [a-z]+)?' -- '*.md')
 
-mapfile -t methods < <(grep -oP '^\t\{"\K[a-z_.]+(?=",)' cmd/rpc/methods.c)
-[ ${#methods[@]} -ge 40 ] || missing cmd/rpc/methods.c "only ${#methods[@]} methods found: has their form changed?"
+mapfile -t methods < <(grep -oP '^\tX\("\K[a-z_.]+(?=",)' cmd/rpc/method_table.h)
+[ ${#methods[@]} -ge 40 ] || missing cmd/rpc/method_table.h "only ${#methods[@]} methods found: has their form changed?"
 for method in "${methods[@]}"; do
 	grep -q "^| .*\`$method\`.* |" docs/reference/json.md || missing docs/reference/json.md "no such method: $method"
 done

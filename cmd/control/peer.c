@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Replies to a client of the control socket, and closes its connection. */
+#include "cmd/control/peer.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "edge/base/log.h"
+
+void ctl_peer_free_reply(struct peer *p)
+{
+	if (p->is_secret && p->out.sb.data)
+		explicit_bzero(p->out.sb.data, p->out.sb.alloc);
+	p->is_secret = false;
+	ctl_out_done(&p->out);
+}
+
+void ctl_peer_close(struct peer *p)
+{
+	if (p->is_closing)
+		return;
+	p->is_closing = true;
+	if (p->ask)
+		p->ask->peer = NULL;
+	if (p->ask && p->ask->child)
+		ctl_child_kill(p->ask->child);
+	p->ask = NULL;
+	agent_capture_stop(p->ctl->cfg.agent, p);
+	if (p->is_counted)
+		p->ctl->count--;
+	p->is_counted = false;
+	uv_close((uv_handle_t *)&p->pipe, p->closed_cb);
+	uv_close((uv_handle_t *)&p->timer, p->closed_cb);
+}
+
+static void on_written(uv_write_t *w, int status)
+{
+	struct peer *p = w->data;
+
+	if (p->is_closing)
+		return;
+	if (status || p->is_last) {
+		ctl_peer_close(p);
+		return;
+	}
+	p->is_busy = false;
+	p->sent_cb(p);
+}
+
+/* Send what stands in p->out. */
+static void reply(struct peer *p)
+{
+	uv_buf_t buf;
+
+	if (p->out.is_full) {
+		ctl_peer_close(p); /* not even the error fits: out of memory */
+		return;
+	}
+	p->is_busy = true;
+	buf = uv_buf_init(p->out.sb.data, (unsigned)p->out.sb.size);
+	p->write.data = p;
+	p->unsent_bytes = SIZE_MAX;
+	uv_timer_again(&p->timer);
+	if (uv_write(&p->write, (uv_stream_t *)&p->pipe, &buf, 1, on_written))
+		ctl_peer_close(p);
+}
+
+void ctl_peer_refuse(struct peer *p, uint64_t id, int err, const char *text)
+{
+	ctl_out_error(&p->out, id, err, text);
+	reply(p);
+}
+
+void ctl_peer_begin_reply(struct peer *p)
+{
+	ctl_peer_free_reply(p);
+	ctl_out_init(&p->out);
+}
+
+void ctl_peer_turn_away(struct peer *p, int err, const char *text)
+{
+	p->is_last = true;
+	ctl_peer_refuse(p, 0, err, text);
+}
+
+struct ctl_out *ctl_ask_begin(struct ctl_ask *ask)
+{
+	struct peer *p = ask->peer;
+
+	if (!p)
+		return NULL;
+	ctl_peer_begin_reply(p);
+	ctl_out_result(&p->out, ask->id);
+	ctl_map(&p->out);
+	return &p->out;
+}
+
+void ctl_ask_end(struct ctl_ask *ask)
+{
+	struct peer *p = ask->peer;
+
+	if (p) {
+		p->ask = NULL;
+		if (p->out.depth) /* an error or the result of a child is complete */
+			ctl_end(&p->out);
+		if (p->out.is_full)
+			ctl_out_error(&p->out, ask->id, -EMSGSIZE,
+				      "the reply is larger than the limit of 64 MiB");
+		reply(p);
+	}
+	free(ask);
+}
+
+void ctl_ask_refuse(struct ctl_ask *ask, int err, const char *text)
+{
+	if (ctl_ask_begin(ask))
+		ctl_out_error(&ask->peer->out, ask->id, err, text);
+	ctl_ask_end(ask);
+}
+
+void ctl_ask_text(struct ctl_ask *ask, const char *text)
+{
+	if (ctl_ask_begin(ask))
+		ctl_key_text(&ask->peer->out, "text", text);
+	ctl_ask_end(ask);
+}
+
+const struct ctl_config *ctl_ask_config(const struct ctl_ask *ask)
+{
+	return ask->peer ? &ask->peer->ctl->cfg : NULL;
+}
+
+const void *ctl_ask_client(const struct ctl_ask *ask)
+{
+	return ask->peer;
+}
+
+void ctl_ask_log(const struct ctl_ask *ask, int status)
+{
+	ctl_log("info", "write", "method=%s object=\"%s\" uid=%u status=%d", ask->method->name,
+		ask->object, (unsigned int)ask->uid, status);
+}
