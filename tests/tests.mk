@@ -147,7 +147,7 @@ check-vm: ## on Debian's own kernel, emulated (VM=tests/vm/test_x.sh runs one)
 check-vm: lab $(BPFT)
 	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(VM)
 check-layers: ## nothing pure calls a clock, a socket, a log ...
-check-layers: $(LIB_OBJ)
+check-layers: $(LIB_OBJ) $(CTL_OBJ)
 	$(Q)OUT=$(OUT) tests/lib/check_layers.sh
 check-headers: ## every header compiles alone; dp_abi.h without hidden padding, for both targets
 	$(Q)OUT=$(OUT) tests/lib/check_headers.sh

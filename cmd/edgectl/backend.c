@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include <errno.h>
-#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -199,27 +198,6 @@ static int check_set(struct ectl_line *l, struct err *e)
 	struct model_check check;
 
 	return set_watch(l, e) ? -EINVAL : ctl_args_backend_set(&l->args, &check, e);
-}
-
-void ectl_fill_author(struct ctl_args *a)
-{
-	const char *sudo = getenv("SUDO_USER");
-	const struct passwd *pw = getpwuid(getuid());
-
-	snprintf(a->author, sizeof(a->author), "%s",
-		 sudo && sudo[0] ? sudo
-		 : pw		 ? pw->pw_name
-				 : "");
-	if (!a->author[0])
-		snprintf(a->author, sizeof(a->author), "uid %u", (unsigned)getuid());
-	a->has |= CTL_BIT(author);
-}
-
-int ectl_check_author(struct ectl_line *l, struct err *e)
-{
-	(void)e;
-	ectl_fill_author(&l->args);
-	return 0;
 }
 
 /* "3.2 ms, 2s ago, the 4th like it; next in 700 ms" */

@@ -40,21 +40,13 @@ const struct ectl_command *ectl_find_noun(const char *noun)
 	return NULL;
 }
 
-static const struct ectl_command *find_exact(const struct ectl_command *table, const char *verb)
-{
-	for (const struct ectl_command *c = table; c->noun; c++)
-		if (c->verb && !strcmp(c->verb, verb))
-			return c;
-	return NULL;
-}
-
 const struct ectl_command *ectl_find_verb(const struct ectl_command *table, const char *verb)
 {
-	const struct ectl_command *c = find_exact(table, verb);
+	const struct ectl_command *c = ectl_find_exact(table, verb);
 
 	for (size_t i = 0; !c && i < sizeof(aliases) / sizeof(aliases[0]); i++)
 		if (!strcmp(aliases[i].typed, verb))
-			c = find_exact(table, aliases[i].verb);
+			c = ectl_find_exact(table, aliases[i].verb);
 	return c;
 }
 

@@ -93,7 +93,7 @@ int ectl_parse(int argc, char **argv, struct ectl_line *line, struct err *e);
 /* ---- help.c: prints the help for as much of a command as was typed */
 void ectl_help(const struct ectl_line *l);
 
-/* ---- main.c */
+/* ---- request.c */
 /* The ordinary command: one call of its method, shown. */
 int ectl_ask_once(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		  struct err *e);
@@ -101,7 +101,13 @@ int ectl_ask_once(const struct ectl_line *l, struct ctl_client *c, enum ectl_exi
 void ectl_answer(const struct ectl_line *l, const msgpack_object *result, enum ectl_exit *ret_exit);
 void ectl_print_json_line(const json_t *j); /* on one line */
 void ectl_print_json(json_t *j);	    /* and lets go of it */
-void *ectl_need(void *p);		    /* NULL: says that memory ran out, and ends */
+/* The result of `status`, for a caller that does not need the backends. As ctl_call(). */
+int ectl_brief_status(struct ctl_client *c, const msgpack_object **ret_result, struct err *e);
+/* Before the call: who does this, the person behind sudo if there is one. */
+void ectl_fill_author(struct ctl_args *a);
+int ectl_check_author(struct ectl_line *l, struct err *e); /* the same, as .check: 0 */
+/* As ectl_find_verb(), without aliases. */
+const struct ectl_command *ectl_find_exact(const struct ectl_command *table, const char *verb);
 
 /* ---- result.c: reading results; a field that is missing or of another type reads as empty, 0, false */
 #define ECTL_TEXT_MAX 512
@@ -124,6 +130,7 @@ const char *ectl_join(const msgpack_object *map, const char *key, char buf[ECTL_
 /* "3.2 s ago", "-" for nil */
 const char *ectl_ago(const msgpack_object *map, const char *key, char buf[32]);
 const char *ectl_span(const msgpack_object *map, const char *key, char buf[32]);
+void ectl_show_text(const msgpack_object *r); /* {text} of a change */
 
 /* ---- table.c: aligned columns on stdout */
 #define ECTL_COLUMNS_MAX 12
@@ -145,9 +152,7 @@ void ectl_lines(const msgpack_object *map, const char *key,
 void ectl_error_line(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 /* "" for one and "s" for any other count. */
 const char *ectl_plural(uint64_t count);
-
-/* The result of `status`, for a caller that does not need the backends. As ctl_call(). */
-int ectl_brief_status(struct ctl_client *c, const msgpack_object **ret_result, struct err *e);
+void *ectl_need(void *p); /* NULL: says that memory ran out, and ends */
 
 /* Parts of results that several commands show. */
 void ectl_show_nodes(const msgpack_object *r, const char *indent);
@@ -157,9 +162,6 @@ void ectl_show_services(const msgpack_object *r, const char *indent);
 void ectl_show_filters(const msgpack_object *r, const char *indent);
 /* "hash=source pps=1000" */
 const char *ectl_policy(const msgpack_object *service, char buf[ECTL_TEXT_MAX]);
-/* Before the call: who does this, the person behind sudo if there is one. */
-void ectl_fill_author(struct ctl_args *a);
-int ectl_check_author(struct ectl_line *l, struct err *e); /* the same, as .check: 0 */
 void ectl_show_backends(const msgpack_object *r, const char *indent);
 /* As ectl_ask_once(), with the backends' open flows counted now. */
 int ectl_ask_counted(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
@@ -243,6 +245,5 @@ int ectl_move_ports(const struct ectl_line *l, struct ctl_client *c, enum ectl_e
 /* check() of commands whose --force is for edged. The second also fills in the author. */
 int ectl_pass_force(struct ectl_line *l, struct err *e);
 int ectl_check_removal(struct ectl_line *l, struct err *e);
-void ectl_show_text(const msgpack_object *r); /* {text} of a change */
 
 #endif

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cmd/edgectl/mesh.h"
 #include "cmd/edgectl/port_test.h"
 #include "edge/os/run.h"
 #include "edge/os/udp_connect.h"
@@ -189,42 +188,4 @@ const char *firewall_rule(const struct port_result *r, char buf[ECTL_TEXT_MAX])
 	if (len > managed_len)
 		snprintf(buf + len, ECTL_TEXT_MAX - len, "  # also add it to the saved rules");
 	return buf[0] ? buf : NULL;
-}
-
-/* arg is the last advice. One rule usually opens gossip's UDP and TCP ports, and is printed once. */
-static void warn_of_port(const struct port_result *r, void *arg)
-{
-	char buf[ECTL_TEXT_MAX];
-	const char *rule = r->verdict == PORT_OPEN ? NULL : firewall_rule(r, buf);
-
-	if (rule ? !strcmp(rule, arg) : r->verdict != PORT_BLOCKED)
-		return;
-	ectl_error_line("edgectl: warning: the firewall %s %s port %u on %s, which other nodes "
-			"need. To open it:",
-			r->verdict == PORT_BLOCKED ? "blocks" : "may block",
-			r->is_gossip ? "the gossip" : "WireGuard's", r->port, r->interface);
-	snprintf(arg, ECTL_TEXT_MAX, "%s", rule ? rule : FIREWALL_ADVICE);
-	ectl_error_line("  %s", (char *)arg);
-}
-
-void firewall_check_wireguard(const struct ip_addr *endpoint, uint16_t port)
-{
-	struct port_result r = port_test_wireguard(endpoint, port);
-	char last[ECTL_TEXT_MAX] = "";
-
-	if (r.verdict == PORT_BLOCKED)
-		warn_of_port(&r, last);
-}
-
-void firewall_check_gossip(void)
-{
-	char last[ECTL_TEXT_MAX] = "";
-	static struct conf conf;
-	struct ip_addr peer;
-	struct err e;
-
-	if (conf_load(MESH_CONF, &conf, &e))
-		return;
-	memcpy(peer.b, conf.seed[0].ip, sizeof(peer.b));
-	port_test_gossip(&conf, conf.seed_count ? &peer : NULL, warn_of_port, last);
 }

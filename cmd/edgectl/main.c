@@ -12,28 +12,6 @@
 
 #define NAGIOS_ANSWER_S 8 /* check_nrpe gives up after 10 s */
 
-/* JSON escapes only the ASCII control characters, but a terminal also obeys U+0080 to U+009F. */
-static size_t json_flags(void)
-{
-	return JSON_PRESERVE_ORDER | (isatty(STDOUT_FILENO) ? JSON_ENSURE_ASCII : 0);
-}
-
-void ectl_print_json_line(const json_t *j)
-{
-	(void)json_dumpf(j, stdout, JSON_COMPACT | json_flags()); /* run() checks the stream */
-	putchar('\n');
-}
-
-void ectl_print_json(json_t *j)
-{
-	if (!j || json_dumpf(j, stdout, JSON_INDENT(2) | json_flags())) {
-		fputs("edgectl: out of memory\n", stderr);
-		exit(ECTL_REFUSED);
-	}
-	putchar('\n');
-	json_decref(j);
-}
-
 static void point_to_help(const struct ectl_line *l)
 {
 	char name[ECTL_NAME_MAX];
@@ -62,28 +40,6 @@ static int fail(const struct ectl_line *l, int status, const struct err *e)
 	if (status == ECTL_USAGE)
 		point_to_help(l);
 	return is_unknown ? ECTL_UNREACHABLE : status;
-}
-
-void ectl_answer(const struct ectl_line *l, const msgpack_object *result, enum ectl_exit *ret_exit)
-{
-	if (l->is_json)
-		ectl_print_json(ctl_to_json(result));
-	else
-		l->command->show(result);
-	if (l->command->judge)
-		*ret_exit = l->command->judge(result);
-}
-
-int ectl_ask_once(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
-		  struct err *e)
-{
-	const msgpack_object *result;
-	int rc = ectl_call(c, l->command->method, &l->args, &result, e);
-
-	if (rc)
-		return rc;
-	ectl_answer(l, result, ret_exit);
-	return 0;
 }
 
 /* edged starts neither without a configuration nor on a copy of another node's disk. */

@@ -19,20 +19,6 @@
 #define REMOVED_S 4    /* and until records are compared */
 #define FIRST_USES 100 /* of the token that a new mesh begins with */
 
-void mesh_say(const struct ectl_line *l, const char *fmt, ...)
-{
-	char text[ECTL_TEXT_MAX];
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
-	va_end(ap);
-	if (l->is_json)
-		ectl_print_json(json_pack("{s:o}", "text", ctl_text_json(text)));
-	else
-		ectl_line("%s", text);
-}
-
 /* ---- init and join */
 
 /* Returns true if the caller should wait for the daemons. Under systemd, that wait also reports a failed start. */
@@ -103,14 +89,14 @@ static int run_init(const struct ectl_line *l, struct ctl_client *none, enum ect
 	rc = mesh_setup_begin(l->options, NULL, &s, e) || mesh_try_wireguard(e) ||
 	     mesh_setup_write(&s, e);
 	if (!rc)
-		firewall_check_wireguard(&s.endpoint, s.endpoint_port);
+		port_test_warn_wireguard(&s.endpoint, s.endpoint_port);
 	explicit_bzero(&s, sizeof(s));
 	if (rc || !is_started(l, e))
 		return rc ? CTL_REFUSED : 0;
 	c = wait_for_edged(l, e);
 	rc = c ? mesh_print_invitation(l, c, &invite, e) : CTL_REFUSED;
 	if (c)
-		firewall_check_gossip();
+		port_test_warn_gossip();
 	ctl_disconnect(c);
 	return rc;
 }
@@ -210,7 +196,7 @@ static int run_join(const struct ectl_line *l, struct ctl_client *none, enum ect
 	rc = mesh_take_token(o->token, &t, e) || mesh_setup_begin(o, &t, &s, e);
 	if (!rc) {
 		if (!s.is_behind_nat)
-			firewall_check_wireguard(&s.endpoint, s.endpoint_port);
+			port_test_warn_wireguard(&s.endpoint, s.endpoint_port);
 		/* A signal must neither leave the tunnel behind nor lose a use of the token. */
 		mesh_hold_signals(&before);
 		rc = mesh_ask(&s, e) || mesh_setup_write(&s, e);
@@ -223,7 +209,7 @@ static int run_join(const struct ectl_line *l, struct ctl_client *none, enum ect
 		return rc ? CTL_REFUSED : 0;
 	c = wait_for_edged(l, e);
 	if (c)
-		firewall_check_gossip();
+		port_test_warn_gossip();
 	rc = c ? report_join(l, c, &j, e) : CTL_REFUSED;
 	if (!rc && o->replace)
 		rc = mesh_replace(c, o->replace, l->is_forced, e);

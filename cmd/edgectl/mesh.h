@@ -33,11 +33,6 @@ struct mesh_leave_options {
 	bool is_confirmed;
 };
 
-/* ---- mesh.c */
-/* What was done: a line, or {text}. */
-void mesh_say(const struct ectl_line *l, const char *fmt, ...)
-	__attribute__((format(printf, 2, 3)));
-
 /* ---- mesh_invite.c */
 int mesh_invite(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		struct err *e);
@@ -78,6 +73,9 @@ int mesh_setup_write(const struct mesh_setup *s, struct err *e);
 int mesh_write_file(const char *name, mode_t mode, const char *text, struct err *e);
 /* Blocks SIGINT, SIGHUP and SIGTERM. ret_before may be NULL. */
 void mesh_hold_signals(sigset_t *ret_before);
+/* What was done: a line, or {text}. */
+void mesh_say(const struct ectl_line *l, const char *fmt, ...)
+	__attribute__((format(printf, 2, 3)));
 
 /* ---- mesh_share.c */
 int mesh_check_share_options(const struct mesh_node_options *o, struct err *e); /* on any machine */

@@ -398,3 +398,17 @@ int mesh_setup_begin(const struct mesh_node_options *o, const struct mesh_token 
 	s->addr = mesh_addr_of(token ? &token->addr : &prefix, s->pub);
 	return mesh_check_node(s, e) || try_conf(s, e) ? e->code : 0;
 }
+
+void mesh_say(const struct ectl_line *l, const char *fmt, ...)
+{
+	char text[ECTL_TEXT_MAX];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	if (l->is_json)
+		ectl_print_json(json_pack("{s:o}", "text", ctl_text_json(text)));
+	else
+		ectl_line("%s", text);
+}

@@ -37,6 +37,9 @@ void port_test_gossip(const struct conf *conf, const struct ip_addr *peer, port_
 struct port_result port_test_wireguard(const struct ip_addr *endpoint, uint16_t port);
 /* edged delivers the packets to each of its backends as it would a client's. Errors as ectl_call(). */
 int port_test_backends(struct ctl_client *c, port_result_cb cb, void *arg, struct err *e);
+/* These print a warning and a rule if the port is blocked. The test of gossip needs the mesh device. */
+void port_test_warn_wireguard(const struct ip_addr *endpoint, uint16_t port);
+void port_test_warn_gossip(void);
 
 /* ---- firewall.c */
 /* A shell command that opens a blocked port in ufw, firewalld, iptables or nftables. NULL if none of them filters input. */
@@ -44,8 +47,5 @@ const char *firewall_rule(const struct port_result *r, char buf[ECTL_TEXT_MAX]);
 #define FIREWALL_ADVICE "Allow the port in the firewall; see docs/how-to/firewall.md."
 bool firewalld_allows(const struct port_result *r); /* false if firewalld is not running */
 bool firewall_has_dnat(void);
-/* These print a warning and a rule if the port is blocked. The test of gossip needs the mesh device. */
-void firewall_check_wireguard(const struct ip_addr *endpoint, uint16_t port);
-void firewall_check_gossip(void);
 
 #endif

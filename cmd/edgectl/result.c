@@ -178,3 +178,35 @@ void ectl_warn_unheard(const msgpack_object *r)
 		ectl_error_line("edgectl: warning: the state of %zu unheard node%s is unknown: %s",
 				count, ectl_plural(count), ectl_join(r, "unheard", names));
 }
+
+const char *ectl_node_state(const msgpack_object *node, char text[ECTL_TEXT_MAX])
+{
+	/* Gossip needs the tunnel, so it cannot tell whether such a node's edged runs. */
+	if (!strcmp(ectl_text(node, "state", text), "headless") && ectl_bool(node, "is_site_only"))
+		return "site-only";
+	return text;
+}
+
+const char *ectl_problem(const msgpack_object *status, size_t i, char text[ECTL_TEXT_MAX],
+			 char fix[ECTL_TEXT_MAX])
+{
+	const msgpack_object *o;
+
+	if (i < ectl_count(status, "problem_list")) {
+		o = ectl_at(status, "problem_list", i);
+		ectl_text(o, "fix", fix);
+		return ectl_text(o, "text", text);
+	}
+	/* An older edged sends only texts. */
+	text[0] = fix[0] = 0;
+	o = i < ectl_count(status, "problems") ? ectl_at(status, "problems", i) : NULL;
+	if (o && o->type == MSGPACK_OBJECT_STR)
+		snprintf(text, ECTL_TEXT_MAX, "%.*s", (int)o->via.str.size, o->via.str.ptr);
+	return text;
+}
+
+void ectl_show_text(const msgpack_object *r)
+{
+	ectl_line("%s", ectl_str(r, "text"));
+	ectl_warn_unheard(r);
+}

@@ -51,14 +51,6 @@ static size_t count_nodes(const msgpack_object *r)
 	return count;
 }
 
-const char *ectl_node_state(const msgpack_object *node, char text[ECTL_TEXT_MAX])
-{
-	/* Gossip needs the tunnel, so it cannot tell whether such a node's edged runs. */
-	if (!strcmp(ectl_text(node, "state", text), "headless") && ectl_bool(node, "is_site_only"))
-		return "site-only";
-	return text;
-}
-
 /* "6 nodes: 5 alive, 1 dead" */
 static void show_sums(const msgpack_object *r)
 {
@@ -87,24 +79,6 @@ static void show_sums(const msgpack_object *r)
 		  : count[0] > 1 ? "records agree; "
 				 : "",
 		  services, ectl_plural(services), backends, ectl_plural(backends));
-}
-
-const char *ectl_problem(const msgpack_object *status, size_t i, char text[ECTL_TEXT_MAX],
-			 char fix[ECTL_TEXT_MAX])
-{
-	const msgpack_object *o;
-
-	if (i < ectl_count(status, "problem_list")) {
-		o = ectl_at(status, "problem_list", i);
-		ectl_text(o, "fix", fix);
-		return ectl_text(o, "text", text);
-	}
-	/* An older edged sends only texts. */
-	text[0] = fix[0] = 0;
-	o = i < ectl_count(status, "problems") ? ectl_at(status, "problems", i) : NULL;
-	if (o && o->type == MSGPACK_OBJECT_STR)
-		snprintf(text, ECTL_TEXT_MAX, "%.*s", (int)o->via.str.size, o->via.str.ptr);
-	return text;
 }
 
 /* Consecutive problems with the same fix share one line for it. */
@@ -383,12 +357,6 @@ static void check_line(const msgpack_object *r, char *buf, size_t cap)
 	else
 		snprintf(buf, cap, "%zu problem%s: %.400s", count, ectl_plural(count),
 			 ectl_problem(r, 0, text, fix));
-}
-
-int ectl_brief_status(struct ctl_client *c, const msgpack_object **ret_result, struct err *e)
-{
-	return ectl_call(c, "status", &(struct ctl_args){.has = CTL_BIT(limit), .limit = 1},
-			 ret_result, e);
 }
 
 static int limit_backends(struct ectl_line *l, struct err *e)

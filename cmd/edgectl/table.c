@@ -224,9 +224,3 @@ const char *ectl_plural(uint64_t count)
 {
 	return count == 1 ? "" : "s";
 }
-
-void ectl_show_text(const msgpack_object *r)
-{
-	ectl_line("%s", ectl_str(r, "text"));
-	ectl_warn_unheard(r);
-}

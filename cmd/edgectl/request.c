@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Requests that several commands make, and how their results are printed. */
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "cmd/edgectl/edgectl.h"
+
+/* JSON escapes only the ASCII control characters, but a terminal also obeys U+0080 to U+009F. */
+static size_t json_flags(void)
+{
+	return JSON_PRESERVE_ORDER | (isatty(STDOUT_FILENO) ? JSON_ENSURE_ASCII : 0);
+}
+
+void ectl_print_json_line(const json_t *j)
+{
+	(void)json_dumpf(j, stdout, JSON_COMPACT | json_flags()); /* main.c checks the stream */
+	putchar('\n');
+}
+
+void ectl_print_json(json_t *j)
+{
+	if (!j || json_dumpf(j, stdout, JSON_INDENT(2) | json_flags())) {
+		fputs("edgectl: out of memory\n", stderr);
+		exit(ECTL_REFUSED);
+	}
+	putchar('\n');
+	json_decref(j);
+}
+
+void ectl_answer(const struct ectl_line *l, const msgpack_object *result, enum ectl_exit *ret_exit)
+{
+	if (l->is_json)
+		ectl_print_json(ctl_to_json(result));
+	else
+		l->command->show(result);
+	if (l->command->judge)
+		*ret_exit = l->command->judge(result);
+}
+
+int ectl_ask_once(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
+		  struct err *e)
+{
+	const msgpack_object *result;
+	int rc = ectl_call(c, l->command->method, &l->args, &result, e);
+
+	if (rc)
+		return rc;
+	ectl_answer(l, result, ret_exit);
+	return 0;
+}
+
+int ectl_brief_status(struct ctl_client *c, const msgpack_object **ret_result, struct err *e)
+{
+	return ectl_call(c, "status", &(struct ctl_args){.has = CTL_BIT(limit), .limit = 1},
+			 ret_result, e);
+}
+
+void ectl_fill_author(struct ctl_args *a)
+{
+	const char *sudo = getenv("SUDO_USER");
+	const struct passwd *pw = getpwuid(getuid());
+
+	snprintf(a->author, sizeof(a->author), "%s",
+		 sudo && sudo[0] ? sudo
+		 : pw		 ? pw->pw_name
+				 : "");
+	if (!a->author[0])
+		snprintf(a->author, sizeof(a->author), "uid %u", (unsigned)getuid());
+	a->has |= CTL_BIT(author);
+}
+
+int ectl_check_author(struct ectl_line *l, struct err *e)
+{
+	(void)e;
+	ectl_fill_author(&l->args);
+	return 0;
+}
+
+const struct ectl_command *ectl_find_exact(const struct ectl_command *table, const char *verb)
+{
+	for (const struct ectl_command *c = table; c->noun; c++)
+		if (c->verb && !strcmp(c->verb, verb))
+			return c;
+	return NULL;
+}
