@@ -74,9 +74,8 @@ void ctl_put_backend_outcomes(const struct ctl_look *l, const struct route_backe
 void ctl_put_drained(const struct route_node *n, struct ctl_out *o); /* n may be NULL */
 void ctl_put_drains(const struct ctl_look *l, struct ctl_out *o);
 
-/* regions.c: "regions": [...] into the open map; nodes that summaries name, as items of the open list. */
+/* regions.c: "regions": [...] into the open map. */
 void ctl_put_regions(const struct ctl_look *l, struct ctl_out *o);
-void ctl_put_far_node(const struct ctl_look *l, const struct route_node *n, struct ctl_out *o);
 
 /* Parts that status and the lists share: "services": [...], "backends": [...] into the open map. */
 void ctl_put_services(const struct ctl_look *l, size_t count, struct ctl_out *o);

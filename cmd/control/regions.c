@@ -32,39 +32,6 @@ static const char *name_of(const struct ctl_look *l, const struct gossip_region 
 	return buf;
 }
 
-void ctl_put_far_node(const struct ctl_look *l, const struct route_node *n, struct ctl_out *o)
-{
-	char id[2 * NODE_ID_BYTES + 1], addr[IP_TEXT_MAX];
-
-	for (size_t i = 0; i < NODE_ID_BYTES; i++)
-		snprintf(id + 2 * i, 3, "%02x", n->id.b[i]);
-	ctl_map(o);
-	ctl_key_text(o, "name", n->node.name);
-	ctl_key_text(o, "region", n->node.region);
-	ctl_key_text(o, "id", id);
-	ctl_key_text(o, "addr", ip_text(&n->node.mesh_addr, addr));
-	ctl_key_text(o, "state", route_state_text(n->state));
-	ctl_key_nil(o, "since_ms");
-	ctl_key_nil(o, "heard_ms");
-	ctl_key_nil(o, "data_heard_ms");
-	ctl_key_nil(o, "rtt_us");
-	ctl_key_uint(o, "path_mtu", 0);
-	ctl_key_text(o, "format", "");
-	ctl_key_text(o, "relay", agent_bypass_relay(l->cfg->agent, &n->node.mesh_addr));
-	ctl_key_bool(o, "is_self", false);
-	ctl_key_bool(o, "is_in_site", false);
-	ctl_key_bool(o, "is_site_only", false);
-	ctl_key_bool(o, "is_summary", true);
-	ctl_key_bool(o, "is_removed", false);
-	ctl_key_bool(o, "is_edge", n->node.is_edge);
-	ctl_key_bool(o, "is_worker", n->node.is_worker);
-	ctl_put_drained(n, o);
-	ctl_key_bool(o, "has_forwarder", n->node.has_forwarder);
-	ctl_key_bool(o, "is_behind", false);
-	ctl_key_text(o, "version", "");
-	ctl_end(o);
-}
-
 static void put_down(const struct ctl_look *l, const struct gossip_region *g, struct ctl_out *o)
 {
 	char text[MODEL_NAME_MAX];

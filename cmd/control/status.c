@@ -18,7 +18,8 @@
 
 /* ---- nodes */
 
-static void put_node(const struct ctl_look *l, const struct gossip_member *m, struct ctl_out *o)
+static void put_node(const struct ctl_look *l, const struct gossip_member *m, bool is_summary,
+		     struct ctl_out *o)
 {
 	const struct route_node *n = ctl_look_node(l, &m->id);
 	char id[2 * NODE_ID_BYTES + 1], addr[IP_TEXT_MAX];
@@ -30,7 +31,8 @@ static void put_node(const struct ctl_look *l, const struct gossip_member *m, st
 	ctl_key_text(o, "name", m->name);
 	ctl_key_text(o, "region", m->region);
 	ctl_key_text(o, "id", id);
-	ctl_key_text(o, "addr", ip_port_text(&ip, m->addr.port, addr));
+	ctl_key_text(o, "addr",
+		     is_summary ? ip_text(&ip, addr) : ip_port_text(&ip, m->addr.port, addr));
 	ctl_key_text(o, "state", route_state_text(m->state));
 	ctl_key_age(o, "since_ms", l->now_ms, m->since_ms);
 	if (m->is_self) {
@@ -38,16 +40,18 @@ static void put_node(const struct ctl_look *l, const struct gossip_member *m, st
 		ctl_key_nil(o, "data_heard_ms");
 	} else {
 		ctl_key_age(o, "heard_ms", l->now_ms, m->heard_ms);
-		ctl_key_age(o, "data_heard_ms", l->now_ms, agent_data_heard_ms(l->cfg->agent, &ip));
+		ctl_key_age(o, "data_heard_ms", l->now_ms,
+			    is_summary ? 0 : agent_data_heard_ms(l->cfg->agent, &ip));
 	}
 	ctl_key_uint_or_nil(o, "rtt_us", m->rtt_us > 0, m->rtt_us);
-	ctl_key_uint(o, "path_mtu", agent_path_mtu(l->cfg->agent, &ip));
-	ctl_key_text(o, "format", agent_tunnel_format(l->cfg->agent, &ip));
+	ctl_key_uint(o, "path_mtu", is_summary ? 0 : agent_path_mtu(l->cfg->agent, &ip));
+	ctl_key_text(o, "format", is_summary ? "" : agent_tunnel_format(l->cfg->agent, &ip));
 	ctl_key_text(o, "relay", agent_bypass_relay(l->cfg->agent, &ip));
 	ctl_key_bool(o, "is_self", m->is_self);
-	ctl_key_bool(o, "is_in_site", agent_site_state(l->cfg->agent, &ip) == PROBER_SITE_USED);
-	ctl_key_bool(o, "is_site_only", agent_is_site_only(l->cfg->agent, ip.b));
-	ctl_key_bool(o, "is_summary", false);
+	ctl_key_bool(o, "is_in_site",
+		     !is_summary && agent_site_state(l->cfg->agent, &ip) == PROBER_SITE_USED);
+	ctl_key_bool(o, "is_site_only", !is_summary && agent_is_site_only(l->cfg->agent, ip.b));
+	ctl_key_bool(o, "is_summary", is_summary);
 	ctl_key_bool(o, "is_removed", m->is_removed);
 	ctl_key_bool(o, "is_edge", n && n->node.is_edge);
 	ctl_key_bool(o, "is_worker", n && n->node.is_worker);
@@ -62,8 +66,20 @@ static void put_node(const struct ctl_look *l, const struct gossip_member *m, st
 	ctl_key_uint(o, "protocol_lo", m->version.lo);
 	ctl_key_uint(o, "protocol_hi", m->version.hi);
 	ctl_key_uint(o, "generation", m->generation);
-	ctl_key_text(o, "version", n ? n->node.version : "");
+	ctl_key_text(o, "version", n && !is_summary ? n->node.version : "");
 	ctl_end(o);
+}
+
+/* Fields that a region's summary does not carry are zero. */
+static struct gossip_member member_of_summary(const struct route_node *n)
+{
+	struct gossip_member m = {
+		.id = n->id, .state = n->state, .has_forwarder = n->node.has_forwarder};
+
+	snprintf(m.name, sizeof(m.name), "%s", n->node.name);
+	snprintf(m.region, sizeof(m.region), "%s", n->node.region);
+	memcpy(m.addr.ip, n->node.mesh_addr.b, sizeof(m.addr.ip));
+	return m;
 }
 
 size_t ctl_put_nodes(const struct ctl_look *l, const char *name, struct ctl_out *o)
@@ -76,7 +92,7 @@ size_t ctl_put_nodes(const struct ctl_look *l, const char *name, struct ctl_out 
 		gossip_core_member_at(l->cfg->core, i, &member);
 		if (name && strcmp(member.name, name) != 0)
 			continue;
-		put_node(l, &member, o);
+		put_node(l, &member, false, o);
 		n++;
 	}
 	for (size_t i = 0; i < l->v.view->node_count; i++) {
@@ -84,7 +100,8 @@ size_t ctl_put_nodes(const struct ctl_look *l, const char *name, struct ctl_out 
 
 		if (!far->is_summary || (name && strcmp(far->node.name, name) != 0))
 			continue;
-		ctl_put_far_node(l, far, o);
+		member = member_of_summary(far);
+		put_node(l, &member, true, o);
 		n++;
 	}
 	ctl_end(o);

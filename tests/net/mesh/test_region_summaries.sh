@@ -23,6 +23,7 @@ status() { lab_ctl "$1" --json status; }
 # Of the other two regions it has summaries, the newest that anyone has; of its own, both members.
 knows() {
 	status "$1" | jq -e '([.regions[] | select(.is_own | not) | select(.state == "alive" and .is_applied and (.is_behind | not))] | length) == 2
+		and all(.nodes[]; has("behind_ms") and has("protocol_lo") and has("generation"))
 		and ([.nodes[] | select(.is_summary | not)] | length) == 2 and (.nodes | length) == 6' >/dev/null
 }
 all_know() { for n in "${LAB_NODES[@]}"; do lab_wait "summaries at $n" 10 knows $n || { status $n | jq -c .regions; return 1; }; done; }
