@@ -8,6 +8,7 @@
 #include "cmd/edgectl/edgectl.h"
 #include "edge/base/duration.h"
 #include "edge/base/suggest.h"
+#include "edge/base/value.h"
 
 static const struct ectl_option global_options[] = {
 	{"socket", "PATH", ECTL_COMMON(socket)},
@@ -62,9 +63,15 @@ static int set_param(struct reader *r, const struct ectl_option *o, const char *
 	struct ctl_args *a = &r->line->args;
 	uint64_t n = 0;
 	char number[24];
+	bool is_on;
 
 	if (o->is_path && (a->has & CTL_ARG_BIT(o->arg)))
 		return ctl_args_append(a, o->arg, text, label, r->e);
+	if (o->kind == ECTL_SWITCH && (CTL_SETTINGS & CTL_ARG_BIT(o->arg)) &&
+	    !value_parse_bool(text, &is_on) && (is_on || o->has_opposite))
+		return ctl_args_set(a, is_on ? o->arg : o->arg + 1, "1", label, r->e);
+	if (o->has_opposite)
+		return err_set(r->e, -EINVAL, "%s: got '%.40s', expected yes or no", label, text);
 	if (o->kind == ECTL_SWITCH)
 		return check_switch(label, text, r->e) ? -EINVAL
 						       : ctl_args_set(a, o->arg, "1", label, r->e);

@@ -46,6 +46,7 @@ struct ectl_option {
 	size_t offset;
 	uint64_t max; /* of a number or a count; parameters have theirs in CTL_ARGS */
 	enum ectl_unit unit;
+	bool has_opposite;  /* a switch whose value "no" sets the next parameter, no_NAME */
 	bool is_required;   /* options only */
 	bool is_optional;   /* positional arguments only */
 	bool is_repeatable; /* a positional argument then takes all remaining words */
@@ -64,10 +65,26 @@ struct ectl_option {
 #define ECTL_COMMON(field) .place = ECTL_IN_LINE, ECTL_FIELD(struct ectl_line, field)
 
 /* clang-format off */
-#define ECTL_INTAKE_OPTIONS \
-	{"max-conns", "N", "limit on open connections, or off", ECTL_PARAM(max_conns)}, \
-	{"max-client-conns", "N", "the same for each client address", ECTL_PARAM(max_client_conns)}, \
-	{"standby", NULL, "use it only while no ordinary backend of its region is usable", ECTL_FLAG(standby)}
+/* The options for the backend settings of ADD, SET or PUBLISH, followed by the command's other options. */
+#define ECTL_SETTINGS(command, ...) {SETTING_TABLE(ECTL_SETTING, command) __VA_ARGS__}
+#define ECTL_SETTING(command, key, param, kind, ...) \
+	SETTING_IN_##command(ECTL_OPTION_, __VA_ARGS__)(command, param, kind, __VA_ARGS__)
+#define ECTL_OPTION_NO(...)
+#define ECTL_OPTION_RPC(...)
+#define ECTL_OPTION_YES(command, param, kind, field, max, record, is_label, add, set, publish, option, text) \
+	ECTL_ROW_##kind(command, param, option, text, ECTL_PARAM(param))
+#define ECTL_ROW_LIMIT(command, param, option, ...) {option, "N", __VA_ARGS__},
+#define ECTL_ROW_WEIGHT ECTL_ROW_LIMIT
+#define ECTL_ROW_RANGE(command, param, option, ...) {option, "LO-HI", __VA_ARGS__},
+#define ECTL_ROW_CHECK(command, param, option, ...) {option, "SPEC", __VA_ARGS__},
+#define ECTL_ROW_QUIC_ID(command, param, option, ...) {option, "HEX", __VA_ARGS__},
+#define ECTL_ROW_TARGET(command, param, option, ...) {option, "ADDR:PORTS", __VA_ARGS__},
+#define ECTL_ROW_FLAG(command, param, option, ...) {option, NULL, __VA_ARGS__, .kind = ECTL_SWITCH},
+#define ECTL_ROW_SWITCH(command, param, option, ...) \
+	ECTL_ROW_FLAG(command, param, option, __VA_ARGS__, .has_opposite = true) ECTL_OPPOSITE_##command(param, option)
+#define ECTL_OPPOSITE_ADD(...)
+#define ECTL_OPPOSITE_PUBLISH(...)
+#define ECTL_OPPOSITE_SET(param, option) {"no-" option, NULL, "turn --" option " off", ECTL_FLAG(no_##param)},
 /* clang-format on */
 
 #endif

@@ -8,6 +8,7 @@
 
 #include "cmd/edgectl/port_test.h"
 #include "cmd/edgectl/publish.h"
+#include "edge/base/value.h"
 #include "edge/model/ports.h"
 #include "edge/model/share.h"
 
@@ -18,7 +19,7 @@ static int check_publish(struct ectl_line *l, struct err *e)
 	const struct publish_options *o = l->options;
 	struct ctl_args a = l->args;
 	struct model_service s;
-	struct model_check check;
+	char numeric[IP_TEXT_MAX];
 	struct ip_addr addr;
 
 	if (o->address && (ip_parse(o->address, &addr) || !ip_is_unicast(&addr)))
@@ -28,7 +29,7 @@ static int check_publish(struct ectl_line *l, struct err *e)
 			       o->address);
 	if (a.proxy_protocol && !o->proxy)
 		return err_set(e, -EINVAL, "--proxy-protocol needs --proxy");
-	if (o->proxy && ip_parse(o->proxy, &addr))
+	if (o->proxy && ip_parse(value_expand_localhost(o->proxy, numeric, sizeof(numeric)), &addr))
 		return err_set(e, -EINVAL,
 			       "--proxy: got '%.60s', expected an IP address such as 127.0.0.1; "
 			       "to map a port, write it like tcp/80:8080",
@@ -39,15 +40,14 @@ static int check_publish(struct ectl_line *l, struct err *e)
 				       "PORT: got '%.60s', expected a form like tcp/80, "
 				       "tcp/80:8080 or udp/5000-5999",
 				       a.ports.text[i]);
-	if ((a.has & CTL_BIT(check)) && model_check_parse(a.check, &check, e))
-		return -EINVAL;
-	if (ctl_args_intake(&a, &(struct model_intake){0}, e))
-		return -EINVAL;
 	if (ctl_args_watch(&l->args, "unit", o->unit, "the name of a systemd unit", e))
 		return -EINVAL;
 	if (!a.vips.count)
 		(void)ctl_args_set(&a, CTL_A_vips, "shared", "--vip", e); /* the list has room */
-	return ctl_args_service(&a, &s, e);
+	if (ctl_args_service(&a, &s, e))
+		return -EINVAL;
+	a.ports.count = 0; /* they are the service's */
+	return ctl_args_backend_edit(&a, &(struct model_backend){0}, e);
 }
 
 /* ---- before the first change */
@@ -177,8 +177,7 @@ static int put_service(const struct publication *p, bool takes_ports, struct err
 static int put_backend(const struct publication *p, size_t f, struct err *e)
 {
 	struct ctl_args a = p->args;
-	uint64_t settings =
-		a.has & (CTL_BIT(check) | CTL_BIT(watched) | CTL_BIT(outbound) | CTL_INTAKE);
+	uint64_t settings = a.has & CTL_PUBLISH_SETTINGS & ~CTL_PROXY;
 	int rc;
 
 	a.has = settings | CTL_BIT(service) | CTL_BIT(addr) | CTL_BIT(spec) |
@@ -385,33 +384,28 @@ const struct ectl_command ectl_publish_commands[] = {
 		    "edgectl publish web tcp/80:8080 tcp/443:8443 --check tcp",
 	 .positional = {{"NAME", ECTL_PARAM(name)},
 			{"PORT", ECTL_PARAM(ports), .is_repeatable = true}},
-	 .option = {{"vip", "ADDRESS", "address that clients connect to (default: shared)",
-		     ECTL_PARAM(vips), .is_repeatable = true},
-		    {"edge", "NODE", "use only this edge's shared addresses (default: all)",
-		     ECTL_PARAM(edges), .is_repeatable = true},
-		    {"address", "ADDRESS",
-		     "fixed address of the application (default: this machine's address, also "
-		     "after it changes)",
-		     ECTL_OWN(struct publish_options, address)},
-		    {"proxy", "ADDRESS",
-		     "relay to an application on loopback, on another host or of the other address "
-		     "family",
-		     ECTL_OWN(struct publish_options, proxy)},
-		    {"proxy-protocol", NULL, "with --proxy, send a PROXY v2 header on TCP",
-		     ECTL_FLAG(proxy_protocol)},
-		    {"check", "SPEC", "health check, as for backend add", ECTL_PARAM(check)},
-		    {"unit", "NAME", "systemd unit of the application",
-		     ECTL_OWN(struct publish_options, unit)},
-		    {"outbound", NULL,
-		     "send the unit's or container's own connections from the VIP",
-		     ECTL_FLAG(outbound)},
-		    ECTL_INTAKE_OPTIONS,
-		    {"allow-closed", NULL, "publish even if no program listens yet",
-		     ECTL_OWN(struct publish_options, allows_closed)},
-		    {"force", NULL,
-		     "take ports on which a sharing host listens, and change mappings that are in "
-		     "use",
-		     ECTL_COMMON(is_forced)}},
+	 .option = ECTL_SETTINGS(
+		 PUBLISH,
+		 {"vip", "ADDRESS", "address that clients connect to (default: shared)",
+		  ECTL_PARAM(vips), .is_repeatable = true},
+		 {"edge", "NODE", "use only this edge's shared addresses (default: all)",
+		  ECTL_PARAM(edges), .is_repeatable = true},
+		 {"address", "ADDRESS",
+		  "fixed address of the application (default: this machine's address, also "
+		  "after it changes)",
+		  ECTL_OWN(struct publish_options, address)},
+		 {"proxy", "ADDRESS",
+		  "relay to an application on loopback, on another host or of the other address "
+		  "family",
+		  ECTL_OWN(struct publish_options, proxy)},
+		 {"unit", "NAME", "systemd unit of the application",
+		  ECTL_OWN(struct publish_options, unit)},
+		 {"allow-closed", NULL, "publish even if no program listens yet",
+		  ECTL_OWN(struct publish_options, allows_closed)},
+		 {"force", NULL,
+		  "take ports on which a sharing host listens, and change mappings that are in "
+		  "use",
+		  ECTL_COMMON(is_forced)}),
 	 .options_bytes = sizeof(struct publish_options),
 	 .check = check_publish,
 	 .run = run_publish},

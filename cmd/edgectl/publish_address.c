@@ -4,6 +4,7 @@
 #include <netinet/in.h>
 
 #include "cmd/edgectl/publish.h"
+#include "edge/base/value.h"
 #include "edge/health/host_addresses.h"
 #include "edge/health/listener.h"
 #include "edge/os/interface_of.h"
@@ -106,7 +107,8 @@ static int choose_target(struct publication *p, size_t f, struct err *e)
 	struct ip_addr target, elsewhere;
 	size_t len;
 
-	(void)ip_parse(o->proxy, &target); /* check_publish() has accepted it */
+	/* check_publish() has accepted it. */
+	(void)ip_parse(value_expand_localhost(o->proxy, host, sizeof(host)), &target);
 	if (ip_is_loopback(&target) || !interface_of_address("--proxy", &target, item, e)) {
 		if (!o->allows_closed && check_listeners(p, target, &elsewhere, e))
 			return e->code;

@@ -10,8 +10,6 @@
 #include "edge/base/array.h"
 #include "edge/model/share.h"
 #include "cmd/rpc/args.h"
-#include "edge/health/process_watch.h"
-#include "edge/route/quic_id.h"
 #include "gossip/base/hash_table.h"
 
 #define LIST " \t,"
@@ -158,8 +156,7 @@ static void begin_backend(struct read *r, const char *name, const char *addr)
 {
 	struct model_backend *b = &r->now.backend;
 
-	b->weight = 100;
-	model_check_default(MODEL_CHECK_NONE, &b->check);
+	*b = model_backend_default();
 	if (model_name_check(name))
 		wrong(r, "backend", name, WANT_NAME);
 	else if (model_backend_addr_parse(addr, b))
@@ -321,116 +318,41 @@ static void service_key(struct read *r, const struct files_item *it)
 	      "vip, port, edge or a policy such as hash or pps (see edgectl service set --help)");
 }
 
-static void set_watch(struct read *r, const struct files_item *it, const char *prefix)
+static void unknown_backend_key(struct read *r, const char *key)
 {
-	char text[FILES_LINE_MAX + 32];
-	struct err e = {0};
+	char want[400] = "pid, pidfile, unit, cgroup";
 
-	snprintf(text, sizeof(text), "%s%s%s", prefix, prefix[0] ? ":" : "", it->value);
-	if (watch_check(text, &e))
-		said(r, e.text);
-	else
-		snprintf(r->now.backend.watch, sizeof(r->now.backend.watch), "%.127s", text);
+	for (const struct model_setting *s = model_settings; s->key; s++)
+		if (s->is_in_files)
+			snprintf(want + strlen(want), sizeof(want) - strlen(want),
+				 s[1].key ? ", %s" : " or %s", s->key);
+	wrong(r, "key", key, want);
 }
-
-static bool is_yes(struct read *r, const struct files_item *it)
-{
-	if (strcmp(it->value, "yes") != 0 && strcmp(it->value, "no") != 0)
-		wrong(r, it->key, it->value, "yes or no");
-	return !strcmp(it->value, "yes");
-}
-
-/* The keys of a backend. */
-static const char *const keys[] = {
-	"ports",	 "weight",   "check",	    "quic_id", "proxy",	    "proxy_protocol",
-	"any_container", "outbound", "follow_host", "standby", "max_conns", "max_client_conns",
-	"watch",	 "pid",	     "pidfile",	    "unit",    "cgroup"};
-enum {
-	PORTS,
-	WEIGHT,
-	CHECK,
-	QUIC_ID,
-	PROXY,
-	PROXY_PROTOCOL,
-	ANY_CONTAINER,
-	OUTBOUND,
-	FOLLOW_HOST,
-	STANDBY,
-	MAX_CONNS,
-	MAX_CLIENT_CONNS,
-	WATCH,
-	COUNT = sizeof(keys) / sizeof(keys[0])
-};
 
 static void backend_key(struct read *r, const struct files_item *it)
 {
-	struct model_backend *b = &r->now.backend;
-	struct err e = {0};
-	size_t i = 0;
-	char *end;
-	long n;
+	/* "unit = NAME" is short for "watch = unit:NAME". */
+	bool is_short = !strcmp(it->key, "pid") || !strcmp(it->key, "pidfile") ||
+			!strcmp(it->key, "unit") || !strcmp(it->key, "cgroup");
+	const struct model_setting *s = model_setting_find(is_short ? "watch" : it->key);
+	char watch[FILES_LINE_MAX + 32];
+	struct err e;
+	int rc;
 
-	while (i < COUNT && strcmp(keys[i], it->key) != 0)
-		i++;
-	if (i == COUNT) {
-		wrong(r, "key", it->key,
-		      "ports, weight, check, quic_id, proxy, proxy_protocol, any_container, "
-		      "outbound, follow_host, standby, max_conns, max_client_conns, watch, pid, "
-		      "pidfile, unit or cgroup");
+	if (!s || !s->is_in_files) {
+		unknown_backend_key(r, it->key);
 		return;
 	}
-	/* What it stands on is one thing, however it is said. */
-	if (is_second(r, it, i < WATCH ? i : WATCH,
-		      i < WATCH ? WANT_ONCE : "only one of watch, pid, pidfile, unit and cgroup"))
+	if (is_second(r, it, (size_t)(s - model_settings),
+		      s->kind == SETTING_WATCH ? "only one of watch, pid, pidfile, unit and cgroup"
+					       : WANT_ONCE))
 		return;
-	switch (i) {
-	case PORTS:
-		if (ip_parse_port_range(it->value, &b->ports))
-			wrong(r, it->key, it->value, "one range like 5000-5999");
-		break;
-	case WEIGHT:
-		n = strtol(it->value, &end, 10);
-		if (it->value[0] < '0' || it->value[0] > '9' || *end || n < 1 ||
-		    n > MODEL_WEIGHT_MAX)
-			wrong(r, it->key, it->value, "a number from 1 to 1000");
-		else
-			b->weight = (uint16_t)n;
-		break;
-	case CHECK:
-		if (model_check_parse(it->value, &b->check, &e))
-			said(r, e.text);
-		break;
-	case QUIC_ID:
-		if (quic_id_parse(it->value, &b->quic_id))
-			wrong(r, it->key, it->value, "eight hex digits (0-9, a-f), not all zero");
-		break;
-	case PROXY:
-		if (model_proxy_set(b, it->value, &e))
-			said(r, e.text);
-		break;
-	case PROXY_PROTOCOL:
-		b->has_proxy_protocol = is_yes(r, it);
-		break;
-	case ANY_CONTAINER:
-		b->is_any_container = is_yes(r, it);
-		break;
-	case FOLLOW_HOST:
-		b->follows_host = is_yes(r, it);
-		break;
-	case OUTBOUND:
-		b->is_outbound = is_yes(r, it);
-		break;
-	case STANDBY:
-		b->intake.is_standby = is_yes(r, it);
-		break;
-	case MAX_CONNS:
-	case MAX_CLIENT_CONNS:
-		if (model_intake_set(&b->intake, it->key, it->value, NULL))
-			wrong(r, it->key, it->value, "a number from 1 to 10000000, or off");
-		break;
-	default:
-		set_watch(r, it, i == WATCH ? "" : it->key);
-	}
+	snprintf(watch, sizeof(watch), "%s:%s", it->key, it->value);
+	rc = ctl_setting_parse(&r->now.backend, s, is_short ? watch : it->value, &e);
+	if (rc == -EINVAL)
+		wrong(r, it->key, it->value, e.text);
+	else if (rc)
+		said(r, e.text);
 }
 
 static void filter_key(struct read *r, const struct files_item *it)

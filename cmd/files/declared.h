@@ -2,8 +2,7 @@
 /* cmd/files/declared.h - services, backends and filters that files declare: read with all their faults, and written.
  *
  * [service NAME]               vip *, port *, and policies by their names
- * [backend SERVICE ADDR:PORT]  ports, weight, check, quic_id, any_container, outbound, standby, max_conns, max_client_conns,
- *                              proxy, proxy_protocol, watch; or pid, pidfile, unit, cgroup in its place
+ * [backend SERVICE ADDR:PORT]  the keys of edge/model/setting_table.h; pid, pidfile, unit or cgroup may replace watch
  * [filter], [filter SERVICE]   deny *, allow *, why: of all of this section
  * Words and values are those of `edgectl service add`, `backend add` and `filter add`. Keys marked * may repeat, or have
  * several values, blanks or commas between. man edge.services says more.

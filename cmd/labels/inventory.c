@@ -386,7 +386,7 @@ static void set_readiness(const struct known *k, size_t i, struct container_entr
 			 STARTING_MS / 1000);
 	en->is_waiting = en->container.is_stopping || is_starting;
 	if (k->listening[i] || en->is_waiting ||
-	    (k->is_overdue && en->check.kind != MODEL_CHECK_NONE))
+	    (k->is_overdue && en->settings.check.kind != MODEL_CHECK_NONE))
 		return;
 	en->is_waiting = true;
 	if (first_port(en))
@@ -451,7 +451,7 @@ int inventory_report(const struct inventory *inv, struct container_report *repor
 		*en = (struct container_entry){
 			.container.name = "(unknown)",
 			.problem = "the engine lists it without a valid Id or State"};
-		model_check_default(MODEL_CHECK_NONE, &en->check);
+		model_check_default(MODEL_CHECK_NONE, &en->settings.check);
 	}
 	return 0;
 }

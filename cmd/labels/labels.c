@@ -11,14 +11,19 @@
 
 #define PREFIX "edge."
 #define SERVICE_LABEL PREFIX "service"
-#define WEIGHT_DEFAULT 100
 #define NETWORK_MAX 256
-#define LABEL_MAX (sizeof(PREFIX) + MODEL_NAME_MAX + sizeof("max_client_conns"))
+#define LABEL_MAX 80 /* edge.SERVICE.KEY */
 
-enum key { PORT, PORTS, WEIGHT, CHECK, NETWORK, OUTBOUND, STANDBY, CONNS, CLIENT_CONNS, KEY_COUNT };
-static const char *const key_name[KEY_COUNT] = {"port",	   "ports",	"weight",
-						"check",   "network",	"outbound",
-						"standby", "max_conns", "max_client_conns"};
+/* The keys other than "service". Returns NULL after the last one. */
+static const char *key_name(size_t i)
+{
+	if (!i--)
+		return "port";
+	for (const struct model_setting *s = model_settings; s->key; s++)
+		if (s->is_label && !i--)
+			return s->key;
+	return i ? NULL : "network";
+}
 
 static int refuse(const char *label, const char *value, const char *expected, struct err *e)
 {
@@ -66,8 +71,7 @@ static int read_services(const char *value, const struct labels_allowed *allowed
 				       "[containers] allow in this node's edge.conf",
 				       name);
 		en = &l->entry[l->count];
-		*en = (struct container_entry){.weight = WEIGHT_DEFAULT};
-		model_check_default(MODEL_CHECK_NONE, &en->check);
+		*en = (struct container_entry){.settings = model_backend_default()};
 		memcpy(en->service, name, len);
 		l->network[l->count++] = NULL;
 		at += len;
@@ -83,9 +87,10 @@ static int check_name(const char *label, const struct labels *l, struct err *e)
 	const char *key = dot ? dot + 1 : rest;
 	struct suggestion s = {.typed = key, .typed_len = strlen(key)};
 	bool is_known = !strcmp(label, SERVICE_LABEL);
+	char keys[CONTAINER_TEXT_MAX] = "service";
 
-	for (size_t i = 0; i < KEY_COUNT; i++)
-		is_known |= !strcmp(key, key_name[i]) && !strncmp(label, PREFIX, strlen(PREFIX));
+	for (size_t i = 0; key_name(i); i++)
+		is_known |= !strcmp(key, key_name(i)) && !strncmp(label, PREFIX, strlen(PREFIX));
 	if (is_known && dot && l->count && !has_service(l, rest, (size_t)(dot - rest)))
 		return err_set(e, -EINVAL,
 			       "label %.60s is for a service that " SERVICE_LABEL " does not list",
@@ -98,19 +103,19 @@ static int check_name(const char *label, const struct labels *l, struct err *e)
 				       "label %.60s: labels cannot change a service; use edgectl "
 				       "service set SERVICE %s=VALUE",
 				       label, key);
-	for (size_t i = 0; i < KEY_COUNT; i++)
-		suggestion_offer(&s, key_name[i]);
+	for (size_t i = 0; key_name(i); i++)
+		suggestion_offer(&s, key_name(i));
 	suggestion_offer(&s, "service");
 	if (s.best && !strcmp(s.best, "service"))
 		key = rest;
 	if (s.best)
 		return err_set(e, -EINVAL, "unknown label %.60s; did you mean " PREFIX "%.*s%s?",
 			       label, (int)(key - rest), rest, s.best);
-	return err_set(
-		e, -EINVAL,
-		"unknown label %.60s; expected service, port, ports, weight, check, outbound, "
-		"standby, max_conns, max_client_conns or network after '" PREFIX "'",
-		label);
+	for (size_t i = 0; key_name(i); i++)
+		snprintf(keys + strlen(keys), sizeof(keys) - strlen(keys),
+			 key_name(i + 1) ? ", %s" : " or %s", key_name(i));
+	return err_set(e, -EINVAL, "unknown label %.60s; expected %s after '" PREFIX "'", label,
+		       keys);
 }
 
 /* "egde.service", "edge_service" */
@@ -151,19 +156,21 @@ static int check_names(json_t *object, const struct labels *l, struct err *e)
 	return has_any ? err_set(e, -EINVAL, "the label " SERVICE_LABEL " is missing") : -ENOENT;
 }
 
-static int read_check(const char *label, const char *value, struct model_check *ret_check,
-		      struct err *e)
+static int read_setting(const struct model_setting *s, const char *label, const char *value,
+			struct model_backend *b, struct err *e)
 {
 	struct err why;
+	int rc;
 
-	if (!strncmp(value, "exec", 4))
+	if (s->kind == SETTING_CHECK && !strncmp(value, "exec", 4))
 		return refuse(label, value, "another type of check: a label cannot run a program",
 			      e);
-	if (strlen(value) >= MODEL_CHECK_TEXT_MAX)
+	if (s->kind == SETTING_CHECK && strlen(value) >= MODEL_CHECK_TEXT_MAX)
 		return refuse(label, value, "a shorter check", e);
-	if (model_check_parse(value, ret_check, &why))
-		return err_set(e, -EINVAL, "label %.50s: %.140s", label, why.text);
-	return 0;
+	rc = ctl_setting_parse(b, s, value, &why);
+	if (rc == -EINVAL)
+		return refuse(label, value, why.text, e);
+	return rc ? err_set(e, -EINVAL, "label %.50s: %.140s", label, why.text) : 0;
 }
 
 /* "80:8080,443:8443" */
@@ -186,63 +193,36 @@ static int read_port_map(const char *value, struct model_port_map *map)
 	return rest ? -EINVAL : 0;
 }
 
-static int read_value(enum key key, const char *label, const char *value, struct labels *l,
+static int read_value(const char *key, const char *label, const char *value, struct labels *l,
 		      size_t i, struct err *e)
 {
 	struct container_entry *en = &l->entry[i];
-	uint64_t weight;
-	struct err why;
+	const struct model_setting *s = model_setting_find(key);
 
-	switch (key) {
-	case PORT:
-		if (ip_parse_port(value, &en->port) && read_port_map(value, &en->port_map))
-			return refuse(label, value,
-				      "one port from 1 to 65535, or pairs such as 80:8080,443:8443",
-				      e);
-		break;
-	case PORTS:
-		if (ip_parse_port_range(value, &en->ports))
-			return refuse(label, value, "one range such as 5000-5999", e);
-		break;
-	case WEIGHT:
-		if (ctl_number_parse(value, MODEL_WEIGHT_MAX, label, &weight, NULL))
-			return refuse(label, value, "a number from 1 to 1000", e);
-		en->weight = (uint16_t)weight;
-		break;
-	case CHECK:
-		return read_check(label, value, &en->check, e);
-	case NETWORK:
-		if (strlen(value) >= NETWORK_MAX)
-			return refuse(label, value, "the name of a network", e);
+	if (s)
+		return read_setting(s, label, value, &en->settings, e);
+	if (!strcmp(key, "network")) {
 		l->network[i] = value;
-		break;
-	case OUTBOUND:
-		en->is_outbound = !strcmp(value, "yes") || !strcmp(value, "true");
-		if (!en->is_outbound && strcmp(value, "no") != 0 && strcmp(value, "false") != 0)
-			return refuse(label, value, "yes or no", e);
-		break;
-	case STANDBY:
-	case CONNS:
-	case CLIENT_CONNS:
-		if (model_intake_set(&en->intake, key_name[key], value, &why))
-			return err_set(e, -EINVAL, "label %.60s: %.120s", label, why.text);
-		break;
-	case KEY_COUNT:
-		break;
+		return strlen(value) < NETWORK_MAX
+			       ? 0
+			       : refuse(label, value, "the name of a network", e);
 	}
+	if (ip_parse_port(value, &en->port) && read_port_map(value, &en->port_map))
+		return refuse(label, value,
+			      "one port from 1 to 65535, or pairs such as 80:8080,443:8443", e);
 	return 0;
 }
 
 /* A label for this service takes precedence over the one for all services. An empty value selects the default. */
-static int read_key(json_t *object, enum key key, struct labels *l, size_t i, struct err *e)
+static int read_key(json_t *object, const char *key, struct labels *l, size_t i, struct err *e)
 {
 	char label[LABEL_MAX];
 	const char *value;
 
-	snprintf(label, sizeof(label), PREFIX "%s.%s", l->entry[i].service, key_name[key]);
+	snprintf(label, sizeof(label), PREFIX "%s.%s", l->entry[i].service, key);
 	value = json_string_value(json_object_get(object, label));
 	if (!value) {
-		snprintf(label, sizeof(label), PREFIX "%s", key_name[key]);
+		snprintf(label, sizeof(label), PREFIX "%s", key);
 		value = json_string_value(json_object_get(object, label));
 	}
 	return value && value[0] ? read_value(key, label, value, l, i, e) : 0;
@@ -266,7 +246,7 @@ int labels_read(json_t *object, const struct labels_allowed *allowed, struct lab
 	if (!rc)
 		rc = check_names(object, labels, e);
 	for (size_t i = 0; i < labels->count; i++)
-		for (enum key key = PORT; key < KEY_COUNT && !rc; key++)
-			rc = read_key(object, key, labels, i, e);
+		for (size_t k = 0; key_name(k) && !rc; k++)
+			rc = read_key(object, key_name(k), labels, i, e);
 	return rc;
 }

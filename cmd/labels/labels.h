@@ -20,8 +20,7 @@ struct labels_allowed {
 };
 
 struct labels {
-	struct container_entry
-		entry[LABELS_SERVICES_MAX];	  /* service, port, weight, ports and check */
+	struct container_entry entry[LABELS_SERVICES_MAX]; /* service, port and settings */
 	const char *network[LABELS_SERVICES_MAX]; /* points into the JSON; NULL = not given */
 	size_t count;
 };

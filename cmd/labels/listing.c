@@ -281,7 +281,7 @@ int listing_read_container(json_t *item, const struct labels_allowed *allowed,
 	/* A second network must not break the connections that came through the first. */
 	l->count = 1;
 	l->entry[0] = (struct container_entry){.container = container, .is_kept = rc == -ENOTUNIQ};
-	model_check_default(MODEL_CHECK_NONE, &l->entry[0].check);
+	model_check_default(MODEL_CHECK_NONE, &l->entry[0].settings.check);
 	model_clean_text(e.text, strlen(e.text));
 	snprintf(l->entry[0].problem, sizeof(l->entry[0].problem), "%s", e.text);
 	return 0;

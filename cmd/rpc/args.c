@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "edge/base/value.h"
 #include "gossip/base/mp.h"
 
 #define PARAMS_MAX                                                                                 \
@@ -78,6 +79,11 @@ static int put_arg(struct ctl_args *a, const struct arg *g, const char *text, si
 	return 0;
 }
 
+const char *ctl_args_text(const struct ctl_args *a, enum ctl_arg which)
+{
+	return at_const(a, &args[which]);
+}
+
 uint64_t ctl_arg_max(enum ctl_arg which)
 {
 	return args[which].max;
@@ -86,15 +92,9 @@ uint64_t ctl_arg_max(enum ctl_arg which)
 int ctl_number_parse(const char *text, uint64_t max, const char *label, uint64_t *ret_n,
 		     struct err *e)
 {
-	unsigned long long n;
-	char *end;
-
-	errno = 0;
-	n = strtoull(text, &end, 10);
-	if (text[0] < '0' || text[0] > '9' || errno || *end || n < 1 || n > max)
+	if (value_parse_number(text, VALUE_COUNT, max, ret_n))
 		return err_set(e, -EINVAL, "%s: got '%.60s', expected a number from 1 to %llu",
 			       label, text, (unsigned long long)max);
-	*ret_n = n;
 	return 0;
 }
 

@@ -11,10 +11,23 @@
 #include <sys/types.h>
 
 #include "edge/model/ports.h"
+#include "edge/model/settings.h"
 
 #define CTL_METHOD_MAX 32
 #define CTL_REASONS_MAX MODEL_PORTS_MAX /* named in one capture */
 #define CTL_SPEC_MAX 192		/* NODE/SERVICE/ADDR:PORT */
+
+/* The parameters of each kind of backend setting. */
+#define CTL_SETTING_ARGS(X, key, param, kind, ...) CTL_ARGS_OF_##kind(X, param)
+#define CTL_ARGS_OF_LIMIT(X, name) X(name, TEXT, 24)
+#define CTL_ARGS_OF_SWITCH(X, name) X(name, NUMBER, 1) X(no_##name, NUMBER, 1)
+#define CTL_ARGS_OF_FLAG(X, name) X(name, NUMBER, 1)
+#define CTL_ARGS_OF_RANGE(X, name) X(name, TEXTS, MODEL_PORTS_MAX) /* also a service's ports */
+#define CTL_ARGS_OF_WEIGHT(X, name) X(name, NUMBER, MODEL_WEIGHT_MAX)
+#define CTL_ARGS_OF_CHECK(X, name) X(name, TEXT, MODEL_CHECK_TEXT_MAX)
+#define CTL_ARGS_OF_QUIC_ID(X, name) X(name, TEXT, 16)
+#define CTL_ARGS_OF_WATCH(X, name) X(name, TEXT, MODEL_WATCH_MAX)
+#define CTL_ARGS_OF_TARGET(X, name) X(name, TEXT, MODEL_PROXY_MAX)
 
 /* X(name, kind, bytes, largest number (from 1), or items): a field of struct ctl_args and a key of the params map. A VALUE is
  * any one, as it is packed. */
@@ -23,25 +36,18 @@
 	X(service, TEXT, 64)                                                                       \
 	X(addr, TEXT, 80)                                                                          \
 	X(spec, TEXT, CTL_SPEC_MAX)                                                                \
-	X(check, TEXT, MODEL_CHECK_TEXT_MAX)                                                       \
-	X(watched, TEXT, MODEL_WATCH_MAX)                                                          \
-	X(proxy, TEXT, MODEL_PROXY_MAX)                                                            \
-	X(proxy_protocol, NUMBER, 1)                                                               \
-	X(quic_id, TEXT, 16)                                                                       \
+	SETTING_TABLE(CTL_SETTING_ARGS, X)                                                         \
 	X(verb, TEXT, 16)                                                                          \
 	X(prefix, TEXT, IP_TEXT_MAX)                                                               \
 	X(author, TEXT, MODEL_NAME_MAX)                                                            \
 	X(reason, TEXT, 64)                                                                        \
 	X(owner, TEXT, MODEL_OWNER_MAX)                                                            \
 	X(lifetime, NUMBER, MODEL_LEASE_S_MAX)                                                     \
-	X(weight, NUMBER, MODEL_WEIGHT_MAX)                                                        \
 	X(policy, TEXTS, MODEL_POLICIES_MAX)                                                       \
 	X(vips, TEXTS, MODEL_VIPS_MAX)                                                             \
-	X(ports, TEXTS, MODEL_PORTS_MAX)                                                           \
 	X(add_ports, TEXTS, MODEL_PORTS_MAX)                                                       \
 	X(rm_ports, TEXTS, MODEL_PORTS_MAX)                                                        \
 	X(edges, TEXTS, MODEL_EDGES_MAX)                                                           \
-	X(service_ports, NUMBER, 1)                                                                \
 	X(proto, TEXT, 8)                                                                          \
 	X(src, TEXT, 80)                                                                           \
 	X(dst, TEXT, 80)                                                                           \
@@ -56,16 +62,8 @@
 	X(kill, TEXTS, MODEL_PORTS_MAX)                                                            \
 	X(load, NUMBER, 10000)                                                                     \
 	X(prune, NUMBER, 1)                                                                        \
-	X(follow_host, NUMBER, 1)                                                                  \
-	X(any_container, NUMBER, 1)                                                                \
-	X(outbound, NUMBER, 1)                                                                     \
-	X(no_outbound, NUMBER, 1)                                                                  \
-	X(standby, NUMBER, 1)                                                                      \
-	X(no_standby, NUMBER, 1)                                                                   \
 	X(edge_only, NUMBER, 1)                                                                    \
 	X(backends_only, NUMBER, 1)                                                                \
-	X(max_conns, TEXT, 24)                                                                     \
-	X(max_client_conns, TEXT, 24)                                                              \
 	X(items, VALUE, 0)
 
 /* clang-format off */
@@ -80,6 +78,15 @@ enum ctl_arg {
 #define CTL_ARG_BIT(which) (UINT64_C(1) << (which))
 #define CTL_BIT(name) CTL_ARG_BIT(CTL_A_##name)
 
+/* The bits of the backend settings that each command takes, and of all settings. */
+#define CTL_OR_BIT(name, ...) | CTL_BIT(name)
+#define CTL_OR_SETTING(in, key, param, kind, ...)                                                  \
+	| (in(SETTING_, __VA_ARGS__) == SETTING_NO ? 0 : 0 CTL_ARGS_OF_##kind(CTL_OR_BIT, param))
+#define CTL_ADD_SETTINGS (0 SETTING_TABLE(CTL_OR_SETTING, SETTING_IN_ADD))
+#define CTL_SET_SETTINGS (0 SETTING_TABLE(CTL_OR_SETTING, SETTING_IN_SET))
+#define CTL_PUBLISH_SETTINGS (0 SETTING_TABLE(CTL_OR_SETTING, SETTING_IN_PUBLISH))
+#define CTL_SETTINGS (0 SETTING_TABLE(CTL_SETTING_ARGS, CTL_OR_BIT))
+
 #define CTL_TEXT_BYTES (CTL_SPEC_MAX + 8) /* of one text in a list: "backend:SPEC" */
 struct ctl_texts {
 	char text[MODEL_POLICIES_MAX][CTL_TEXT_BYTES];
@@ -89,19 +96,15 @@ struct ctl_value { /* borrowed */
 	const uint8_t *bytes;
 	size_t len;
 };
+#define CTL_MEMBER(name, kind, max) CTL_MEMBER_##kind(name, max);
+#define CTL_MEMBER_TEXT(name, max) char name[max]
+#define CTL_MEMBER_NUMBER(name, max) uint64_t name
+#define CTL_MEMBER_TEXTS(name, max) struct ctl_texts name
+#define CTL_MEMBER_VALUE(name, max) struct ctl_value name
 struct ctl_args {
 	uint64_t has; /* CTL_BIT() of what is given */
-	char name[64], service[64], addr[80], spec[CTL_SPEC_MAX], check[MODEL_CHECK_TEXT_MAX];
-	char watched[MODEL_WATCH_MAX], quic_id[16], verb[16], prefix[IP_TEXT_MAX];
-	char author[MODEL_NAME_MAX], reason[64], owner[MODEL_OWNER_MAX];
-	char proto[8], src[80], dst[80], cid[41], node[MODEL_NAME_MAX];
-	uint64_t weight, every, count, seconds, after, load, prune, follow_host, any_container,
-		service_ports, outbound, no_outbound, proxy_protocol, limit, standby, no_standby,
-		edge_only, backends_only, lifetime;
-	char proxy[MODEL_PROXY_MAX], max_conns[24], max_client_conns[24];
 	bool is_root; /* the caller; the server sets it */
-	struct ctl_value items;
-	struct ctl_texts policy, vips, ports, add_ports, rm_ports, edges, reasons, kill;
+	CTL_ARGS(CTL_MEMBER)
 };
 
 struct ctl_signature {
@@ -118,9 +121,11 @@ int ctl_args_set(struct ctl_args *a, enum ctl_arg which, const char *text, const
 /* Appends a slash and the text to a TEXT argument. */
 int ctl_args_append(struct ctl_args *a, enum ctl_arg which, const char *text, const char *label,
 		    struct err *e);
+/* The value of a TEXT argument. */
+const char *ctl_args_text(const struct ctl_args *a, enum ctl_arg which);
 /* The limit that CTL_ARGS gives for the argument. */
 uint64_t ctl_arg_max(enum ctl_arg which);
-/* Reads a decimal number from 1 to max. */
+/* Reads a count from 1 to max, such as 500 or 10k. */
 int ctl_number_parse(const char *text, uint64_t max, const char *label, uint64_t *ret_n,
 		     struct err *e);
 /* The params map: pack what is given, read what came. */
@@ -137,6 +142,16 @@ void ctl_args_author(struct ctl_args *a, const struct ctl_signature *s, uid_t ui
 /* Sets `watched` to "KIND:VALUE" for the option --KIND. Does nothing if value is NULL. expected describes a valid value. */
 int ctl_args_watch(struct ctl_args *a, const char *kind, const char *value, const char *expected,
 		   struct err *e);
+
+/* A backend's settings (settings.c). */
+/* Reads a value from a request, file or label. -EINVAL: e has only what was expected, such as "yes or no". -EBADMSG: e has a whole
+ * message. */
+int ctl_setting_parse(struct model_backend *b, const struct model_setting *s, const char *text,
+		      struct err *e);
+/* Applies the given settings to *b. A new proxy target also resets proxy_protocol. */
+int ctl_args_backend_edit(const struct ctl_args *a, struct model_backend *b, struct err *e);
+/* The reverse: adds the settings of a valid backend, as backend.add takes them. */
+void ctl_args_put_settings(struct ctl_args *a, const struct model_backend *b);
 
 /* What the arguments mean (args_model.c). */
 int ctl_args_service(const struct ctl_args *a, struct model_service *ret_service, struct err *e);

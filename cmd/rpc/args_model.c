@@ -10,7 +10,6 @@
 #include "bpf/abi/dp_abi.h"
 #include "edge/model/share.h"
 #include "edge/health/process_watch.h"
-#include "edge/route/quic_id.h"
 
 static int bad(struct err *e, const char *method, const char *param, const char *got,
 	       const char *want)
@@ -173,25 +172,20 @@ int ctl_args_service(const struct ctl_args *a, struct model_service *ret_service
 
 int ctl_args_intake(const void *args, struct model_intake *in, struct err *e)
 {
-	const struct ctl_args *a = args;
-	struct err why;
+	struct ctl_args a = *(const struct ctl_args *)args;
+	struct model_backend b = {.intake = *in};
 
-	if (a->standby && a->no_standby)
-		return err_set(e, -EINVAL, "only one of --standby and --no-standby can be given");
-	if (a->standby || a->no_standby)
-		in->is_standby = a->standby;
-	if ((a->has & CTL_BIT(max_conns)) && model_intake_set(in, "max_conns", a->max_conns, &why))
-		return err_set(e, -EINVAL, "--max-conns: %.170s", why.text);
-	if ((a->has & CTL_BIT(max_client_conns)) &&
-	    model_intake_set(in, "max_client_conns", a->max_client_conns, &why))
-		return err_set(e, -EINVAL, "--max-client-conns: %.170s", why.text);
+	a.ports.count = 0; /* in publish.check, they are the service's */
+	if (ctl_args_backend_edit(&a, &b, e))
+		return -EINVAL;
+	*in = b.intake;
 	return 0;
 }
 
 int ctl_args_backend(const struct ctl_args *a, struct model_backend *ret_backend, struct err *e)
 {
 	static const char method[] = "backend add";
-	struct model_backend b = {.weight = 100};
+	struct model_backend b = model_backend_default();
 	struct err why;
 
 	if (read_name(method, "service", a->service, b.service, e))
@@ -203,51 +197,27 @@ int ctl_args_backend(const struct ctl_args *a, struct model_backend *ret_backend
 		return bad(e, method, "address", a->addr,
 			   "an address that other hosts can reach, not a loopback, wildcard or "
 			   "multicast address; for loopback, use publish --proxy");
-	if ((a->has & CTL_BIT(proxy)) && model_proxy_set(&b, a->proxy, e))
-		return -EINVAL;
-	b.has_proxy_protocol = a->proxy_protocol;
-	if (a->has & CTL_BIT(weight))
-		b.weight = (uint16_t)a->weight;
-	if ((a->has & CTL_BIT(quic_id)) && quic_id_parse(a->quic_id, &b.quic_id))
-		return bad(e, method, "--quic-id", a->quic_id,
-			   "8 hex digits (0-9, a-f) that are not all zero");
-	if (a->ports.count > 1 ||
-	    (a->ports.count && ip_parse_port_range(a->ports.text[0], &b.ports)))
-		return bad(e, method, "--ports", a->ports.text[a->ports.count - 1],
-			   "one range such as 5000-5999");
-	model_check_default(MODEL_CHECK_NONE, &b.check);
-	if ((a->has & CTL_BIT(check)) && model_check_parse(a->check, &b.check, &why))
-		return err_set(e, -EINVAL, "%s: %.170s", method, why.text);
-	if (a->has & CTL_BIT(watched)) {
-		if (watch_check(a->watched, &why))
-			return err_set(e, -EINVAL, "%s: %.170s", method, why.text);
-		snprintf(b.watch, sizeof(b.watch), "%s", a->watched);
-	}
-	if (ctl_args_intake(a, &b.intake, e))
-		return -EINVAL;
-	b.follows_host = a->has & CTL_BIT(follow_host);
-	b.is_outbound = a->has & CTL_BIT(outbound);
-	b.is_any_container = a->has & CTL_BIT(any_container);
+	if (ctl_args_backend_edit(a, &b, &why))
+		return err_set(e, -EINVAL, "%s: %.180s", method, why.text);
 	*ret_backend = b;
 	return 0;
 }
 
 int ctl_args_backend_set(const struct ctl_args *a, struct model_check *ret_check, struct err *e)
 {
+	struct model_backend b = {0};
+
 	if ((a->has & CTL_PROXY) == CTL_BIT(proxy_protocol))
 		return err_set(e, -EINVAL, "--proxy-protocol needs --proxy");
-	if (!(a->has & (CTL_BIT(weight) | CTL_PROXY | CTL_BIT(check) | CTL_BIT(service_ports) |
-			CTL_BIT(watched) | CTL_BIT(outbound) | CTL_BIT(no_outbound) | CTL_INTAKE)))
+	if (!(a->has & CTL_SETTINGS))
 		return err_set(
 			e, -EINVAL,
 			"an option such as --check, --service-ports or --weight is required");
-	if (a->outbound && a->no_outbound)
-		return err_set(e, -EINVAL, "only one of --outbound and --no-outbound can be given");
-	if ((a->has & CTL_BIT(watched)) && watch_check(a->watched, e))
+	if (ctl_args_backend_edit(a, &b, e))
 		return -EINVAL;
-	if (ctl_args_intake(a, &(struct model_intake){0}, e))
-		return -EINVAL;
-	return a->has & CTL_BIT(check) ? model_check_parse(a->check, ret_check, e) : 0;
+	if (a->has & CTL_BIT(check))
+		*ret_check = b.check;
+	return 0;
 }
 
 static bool is_owner(const char *text)

@@ -9,7 +9,25 @@
 #include "edge/model/fields.h"
 
 #define REPORT_FIELDS 4
-#define ENTRY_FIELDS 21
+#define FIXED_FIELDS                                                                               \
+	17 /* of an entry; its limits and switches follow in the order of their table */
+#define ENTRY_FIELDS                                                                               \
+	21 /* older releases accept no more, so later fields are sent only if they are set */
+
+static bool is_appended(const struct model_setting *s)
+{
+	return s->is_label && s->kind <= SETTING_FLAG;
+}
+
+static size_t count_fields(const struct container_entry *en)
+{
+	size_t count = ENTRY_FIELDS, at = FIXED_FIELDS;
+
+	for (const struct model_setting *s = model_settings; s->key; s++)
+		if (is_appended(s) && ++at > count && model_setting_get(&en->settings, s))
+			count = at;
+	return count;
+}
 
 static void pack_text(msgpack_packer *pk, const char *text)
 {
@@ -27,8 +45,9 @@ static void pack_bool(msgpack_packer *pk, bool value)
 static void pack_entry(msgpack_packer *pk, const struct container_entry *en)
 {
 	char check[MODEL_CHECK_TEXT_MAX];
+	size_t fields = count_fields(en);
 
-	msgpack_pack_array(pk, ENTRY_FIELDS);
+	msgpack_pack_array(pk, fields);
 	pack_text(pk, en->container.name);
 	msgpack_pack_uint8(pk, en->container.health);
 	pack_bool(pk, en->container.is_stopping);
@@ -42,14 +61,19 @@ static void pack_entry(msgpack_packer *pk, const struct container_entry *en)
 	msgpack_pack_bin_with_body(pk, en->addr[1].b, sizeof(en->addr[1].b));
 	msgpack_pack_uint16(pk, en->port);
 	model_port_map_pack(pk, &en->port_map);
-	msgpack_pack_uint16(pk, en->weight);
-	msgpack_pack_uint16(pk, en->ports.lo);
-	msgpack_pack_uint16(pk, en->ports.hi);
-	pack_text(pk, model_check_text(&en->check, check));
-	pack_bool(pk, en->is_outbound);
-	pack_bool(pk, en->intake.is_standby);
-	msgpack_pack_uint32(pk, en->intake.max_conns);
-	msgpack_pack_uint32(pk, en->intake.max_client_conns);
+	msgpack_pack_uint16(pk, en->settings.weight);
+	msgpack_pack_uint16(pk, en->settings.ports.lo);
+	msgpack_pack_uint16(pk, en->settings.ports.hi);
+	pack_text(pk, model_check_text(&en->settings.check, check));
+	for (const struct model_setting *s = model_settings; fields > FIXED_FIELDS; s++) {
+		if (!is_appended(s))
+			continue;
+		if (s->kind == SETTING_LIMIT)
+			msgpack_pack_uint32(pk, model_setting_get(&en->settings, s));
+		else
+			pack_bool(pk, model_setting_get(&en->settings, s));
+		fields--;
+	}
 }
 
 void ctl_containers_pack(const struct container_report *report, msgpack_sbuffer *out)
@@ -79,9 +103,27 @@ static bool is_allowed(const struct container_entry *en)
 {
 	if (!en->service[0])
 		return true;
-	return !model_name_check(en->service) && en->check.kind != MODEL_CHECK_EXEC &&
+	return !model_name_check(en->service) && en->settings.check.kind != MODEL_CHECK_EXEC &&
 	       !strncmp(en->watch, "pid:", 4) && !watch_check(en->watch, NULL) &&
-	       !en->ports.lo == !en->ports.hi && en->ports.lo <= en->ports.hi;
+	       !en->settings.ports.lo == !en->settings.ports.hi &&
+	       en->settings.ports.lo <= en->settings.ports.hi;
+}
+
+static int read_appended(struct mp_reader *r, size_t count, struct model_backend *b)
+{
+	for (const struct model_setting *s = model_settings; s->key && count; s++) {
+		void *field = (char *)b + s->offset;
+
+		if (!is_appended(s))
+			continue;
+		if (s->kind == SETTING_LIMIT ? model_read_u32(r, s->max, field)
+					     : mp_read_bool(r, field))
+			return -EBADMSG;
+		count--;
+	}
+	while (count && !mp_skip(r)) /* the settings of a later release */
+		count--;
+	return count ? -EBADMSG : 0;
 }
 
 static int read_entry(struct mp_reader *r, struct container_entry *en)
@@ -90,7 +132,7 @@ static int read_entry(struct mp_reader *r, struct container_entry *en)
 	struct err why;
 	size_t fields;
 
-	if (mp_read_array(r, ENTRY_FIELDS, &fields) || fields != ENTRY_FIELDS ||
+	if (mp_read_array(r, UINT8_MAX, &fields) || fields < ENTRY_FIELDS ||
 	    read_printable(r, en->container.name, sizeof(en->container.name)) ||
 	    model_read_u8(r, MODEL_CONTAINER_STARTING, &en->container.health) ||
 	    mp_read_bool(r, &en->container.is_stopping) ||
@@ -101,14 +143,14 @@ static int read_entry(struct mp_reader *r, struct container_entry *en)
 	    mp_read_bytes(r, en->addr[0].b, sizeof(en->addr[0].b)) ||
 	    mp_read_bytes(r, en->addr[1].b, sizeof(en->addr[1].b)) ||
 	    model_read_u16(r, UINT16_MAX, &en->port) || model_port_map_read(r, &en->port_map) ||
-	    model_read_u16(r, MODEL_WEIGHT_MAX, &en->weight) ||
-	    model_read_u16(r, UINT16_MAX, &en->ports.lo) ||
-	    model_read_u16(r, UINT16_MAX, &en->ports.hi) || mp_read_text(r, check, sizeof(check)) ||
-	    model_check_parse(check, &en->check, &why) || mp_read_bool(r, &en->is_outbound) ||
-	    mp_read_bool(r, &en->intake.is_standby) ||
-	    model_read_u32(r, MODEL_CONNS_MAX, &en->intake.max_conns) ||
-	    model_read_u32(r, MODEL_CONNS_MAX, &en->intake.max_client_conns))
+	    model_read_u16(r, MODEL_WEIGHT_MAX, &en->settings.weight) ||
+	    model_read_u16(r, UINT16_MAX, &en->settings.ports.lo) ||
+	    model_read_u16(r, UINT16_MAX, &en->settings.ports.hi) ||
+	    mp_read_text(r, check, sizeof(check)) ||
+	    model_check_parse(check, &en->settings.check, &why) ||
+	    read_appended(r, fields - FIXED_FIELDS, &en->settings))
 		return -EBADMSG;
+	en->is_outbound = en->settings.is_outbound;
 	return en->container.name[0] && is_allowed(en) ? 0 : -EBADMSG;
 }
 

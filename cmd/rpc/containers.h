@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* cmd/rpc/containers.h - the parameter `items` of the method containers.report. Pure.
  *
- * Layout    [socket, outcome, error, [entry...]]; an entry is an array of the fields of struct container_entry. Both ends come from
- *           one package, so the layout has no version.
+ * Layout    [socket, outcome, error, [entry...]]; an entry is an array of the fields of struct container_entry. Later releases
+ *           may append settings to an entry.
  */
 #ifndef CMD_RPC_CONTAINERS_H
 #define CMD_RPC_CONTAINERS_H

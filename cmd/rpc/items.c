@@ -52,48 +52,13 @@ static void of_service(const struct model_declared *d, struct ctl_args *a)
 static void of_backend(const struct model_declared *d, struct ctl_args *a)
 {
 	const struct model_backend *b = &d->backend;
-	char addr[IP_TEXT_MAX], text[24];
+	char addr[IP_TEXT_MAX];
 
-	a->has = CTL_BIT(service) | CTL_BIT(addr) | CTL_BIT(weight) | CTL_BIT(check);
+	a->has = CTL_BIT(service) | CTL_BIT(addr);
 	memcpy(a->service, b->service, sizeof(b->service));
 	snprintf(a->addr, sizeof(a->addr), "%s",
 		 model_backend_addr_text(&b->addr, b->is_portless ? 0 : b->port, addr));
-	a->weight = b->weight;
-	model_check_text(&b->check, a->check);
-	if (b->ports.lo) {
-		snprintf(text, sizeof(text), "%u-%u", b->ports.lo, b->ports.hi);
-		put(&a->ports, text);
-		a->has |= CTL_BIT(ports);
-	}
-	if (b->quic_id) {
-		snprintf(a->quic_id, sizeof(a->quic_id), "%08x", b->quic_id);
-		a->has |= CTL_BIT(quic_id);
-	}
-	memcpy(a->proxy, b->proxy, sizeof(b->proxy));
-	a->proxy_protocol = b->has_proxy_protocol;
-	a->has |= (b->proxy[0] ? CTL_BIT(proxy) : 0) |
-		  (a->proxy_protocol ? CTL_BIT(proxy_protocol) : 0);
-	if (b->watch[0]) {
-		memcpy(a->watched, b->watch, sizeof(b->watch));
-		a->has |= CTL_BIT(watched);
-	}
-	if (b->is_outbound) {
-		a->outbound = 1;
-		a->has |= CTL_BIT(outbound);
-	}
-	a->standby = b->intake.is_standby;
-	snprintf(a->max_conns, sizeof(a->max_conns), "%u", b->intake.max_conns);
-	snprintf(a->max_client_conns, sizeof(a->max_client_conns), "%u",
-		 b->intake.max_client_conns);
-	a->has |= (a->standby ? CTL_BIT(standby) : 0) |
-		  (b->intake.max_conns ? CTL_BIT(max_conns) : 0) |
-		  (b->intake.max_client_conns ? CTL_BIT(max_client_conns) : 0);
-	a->follow_host = b->follows_host;
-	a->has |= b->follows_host ? CTL_BIT(follow_host) : 0;
-	if (b->is_any_container) {
-		a->any_container = 1;
-		a->has |= CTL_BIT(any_container);
-	}
+	ctl_args_put_settings(a, b);
 }
 
 static void of_filter(const struct model_declared *d, struct ctl_args *a)

@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "edge/model/fields.h"
+#include "edge/model/settings.h"
 
 #define TOKEN_MAX 0xffffffu
-#define WEIGHT_DEFAULT 100
 
 struct model_brief model_brief_of(const struct model_backend *b)
 {
@@ -61,40 +61,15 @@ struct ip_port_range model_block(uint32_t number)
 	return (struct ip_port_range){lo, lo ? (uint16_t)(lo + MODEL_BLOCK_PORTS - 1) : 0};
 }
 
-static int parse_conns(const char *value, uint32_t *ret_conns, struct err *e)
-{
-	uint64_t n = value[strspn(value, "0123456789")] ? 0 : strtoull(value, NULL, 10);
-
-	if (n ? n > MODEL_CONNS_MAX : strcmp(value, "off") != 0)
-		return err_set(e, -EINVAL, "got '%.40s', expected a number from 1 to %u, or off",
-			       value, MODEL_CONNS_MAX);
-	*ret_conns = (uint32_t)n;
-	return 0;
-}
-
-int model_intake_set(struct model_intake *in, const char *key, const char *value, struct err *e)
-{
-	bool is_yes = !strcmp(value, "yes") || !strcmp(value, "true");
-
-	if (!strcmp(key, "max_conns"))
-		return parse_conns(value, &in->max_conns, e);
-	if (!strcmp(key, "max_client_conns"))
-		return parse_conns(value, &in->max_client_conns, e);
-	if (strcmp(key, "standby") != 0)
-		return -ENOENT;
-	if (!is_yes && strcmp(value, "no") != 0 && strcmp(value, "false") != 0)
-		return err_set(e, -EINVAL, "got '%.40s', expected yes or no", value);
-	in->is_standby = is_yes;
-	return 0;
-}
-
 int model_backend_rules(const struct model_backend *b)
 {
 	if (model_name_check(b->service) || !ip_is_unicast(&b->addr) || b->port == 0 ||
 	    b->weight == 0 || b->weight > MODEL_WEIGHT_MAX || b->token > TOKEN_MAX ||
-	    (b->ports.lo == 0) != (b->ports.hi == 0) || b->ports.lo > b->ports.hi ||
-	    b->intake.max_conns > MODEL_CONNS_MAX || b->intake.max_client_conns > MODEL_CONNS_MAX)
+	    (b->ports.lo == 0) != (b->ports.hi == 0) || b->ports.lo > b->ports.hi)
 		return -EBADMSG;
+	for (const struct model_setting *s = model_settings; s->key; s++)
+		if (s->record && model_setting_get(b, s) > s->max)
+			return -EBADMSG;
 	return model_check_rules(&b->check);
 }
 
@@ -156,17 +131,19 @@ int model_port_map_read(struct mp_reader *r, void *map)
 int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap)
 {
 	struct model_packer p;
+	size_t plain_count = 0;
 
 	if (model_backend_rules(b))
 		return -EBADMSG;
+	for (const struct model_setting *s = model_settings; s->key; s++)
+		plain_count += s->record && model_setting_get(b, s);
 	model_pack_begin(&p, buf, cap,
 			 7u + (b->quic_id != 0) + 2u * (b->ports.lo != 0) + (b->watch[0] != 0) +
 				 b->is_from_file + b->follows_host + (b->container.engine != 0) +
 				 b->is_any_container + b->is_portless + (b->weight_order != 0) +
 				 (b->label_weight != 0) + b->is_outbound +
 				 2u * (b->container_id != 0) + 2u * (b->proxy[0] != 0) +
-				 b->intake.is_standby + (b->intake.max_conns != 0) +
-				 (b->intake.max_client_conns != 0));
+				 b->intake.is_standby + plain_count);
 	model_pack_key_text(&p, "s", b->service);
 	model_pack_key_addr(&p, "a", &b->addr);
 	model_pack_key_uint(&p, "p", b->port);
@@ -206,10 +183,9 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 	}
 	if (b->container.engine)
 		pack_container(&p, &b->container);
-	if (b->intake.max_conns)
-		model_pack_key_uint(&p, "mc", b->intake.max_conns);
-	if (b->intake.max_client_conns)
-		model_pack_key_uint(&p, "mp", b->intake.max_client_conns);
+	for (const struct model_setting *s = model_settings; s->key; s++)
+		if (s->record && model_setting_get(b, s))
+			model_pack_key_uint(&p, s->record, model_setting_get(b, s));
 	/* An older node reads a standby as draining: it sends no new flows, but finds the open ones. */
 	if (b->intake.is_standby)
 		model_pack_key_bool(&p, "sb", !b->is_draining);
@@ -219,9 +195,12 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 	return model_pack_end(&p);
 }
 
+#define PLAIN_FIELD(b, key, param, kind, field, most, record, ...)                                 \
+	MODEL_UINT(record, (b).field, most),
+
 int model_backend_decode(const uint8_t *buf, size_t len, struct model_backend *ret_backend)
 {
-	struct model_backend b = {.weight = WEIGHT_DEFAULT};
+	struct model_backend b = model_backend_default();
 	uint8_t block = 0;
 	bool is_ready_standby = false;
 	const struct model_field fields[] = {
@@ -240,8 +219,6 @@ int model_backend_decode(const uint8_t *buf, size_t len, struct model_backend *r
 		MODEL_BOOL("pp", b.has_proxy_protocol),
 		MODEL_BOOL("d", b.is_draining),
 		MODEL_BOOL("sb", is_ready_standby, .seen = &b.intake.is_standby),
-		MODEL_UINT("mc", b.intake.max_conns, MODEL_CONNS_MAX),
-		MODEL_UINT("mp", b.intake.max_client_conns, MODEL_CONNS_MAX),
 		MODEL_BOOL("f", b.is_from_file),
 		MODEL_UINT("lw", b.label_weight, MODEL_WEIGHT_MAX),
 		MODEL_BOOL("fh", b.follows_host),
@@ -251,10 +228,9 @@ int model_backend_decode(const uint8_t *buf, size_t len, struct model_backend *r
 		MODEL_UINT("cs", b.container_start_ticks, UINT64_MAX),
 		MODEL_OTHER("ct", b.container, read_container),
 		MODEL_OTHER("c", b.check, model_check_read),
-		{0},
+		PLAIN_SETTINGS(PLAIN_FIELD, b){0},
 	};
 
-	model_check_default(MODEL_CHECK_NONE, &b.check);
 	if (model_decode(buf, len, fields) || model_backend_rules(&b))
 		return -EBADMSG;
 	b.block = model_block(block);

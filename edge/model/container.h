@@ -3,7 +3,7 @@
 #ifndef EDGE_MODEL_CONTAINER_H
 #define EDGE_MODEL_CONTAINER_H
 
-#include "edge/model/model.h"
+#include "edge/model/settings.h"
 
 #define CONTAINER_ENTRIES_MAX 8192 /* in one report; half of a node's backend slots */
 #define CONTAINER_SOCKET_MAX 108
@@ -23,11 +23,8 @@ struct container_entry {
 	struct ip_addr addr[2]; /* IPv4 and IPv6; zero = none, model_placeholder = the host's */
 	uint16_t port;		/* 0 = it is portless */
 	struct model_port_map port_map;
-	uint16_t weight;
-	struct ip_port_range ports;
-	struct model_check check;
-	bool is_outbound;
-	struct model_intake intake;
+	struct model_backend settings; /* only those that labels can set */
+	bool is_outbound;	       /* ctl_containers_read() copies it from the settings */
 };
 
 enum container_outcome {

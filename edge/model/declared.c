@@ -5,6 +5,7 @@
 
 #include "bpf/abi/dp_abi.h"
 #include "edge/model/ports.h"
+#include "edge/model/settings.h"
 #include "edge/model/share.h"
 
 const char *model_declared_name(const struct model_declared *d, char buf[MODEL_DECLARED_NAME_MAX])
@@ -31,13 +32,6 @@ static bool set(struct model_line *l, const char *key, const char *value)
 {
 	snprintf(l->key, sizeof(l->key), "%s", key);
 	snprintf(l->value, sizeof(l->value), "%s", value);
-	return true;
-}
-
-static bool set_range(struct model_line *l, const char *key, const struct ip_port_range *r)
-{
-	snprintf(l->key, sizeof(l->key), "%s", key);
-	snprintf(l->value, sizeof(l->value), r->lo == r->hi ? "%u" : "%u-%u", r->lo, r->hi);
 	return true;
 }
 
@@ -73,44 +67,13 @@ static bool next_of_service(const struct model_service *s, size_t *cursor, struc
 
 static bool next_of_backend(const struct model_backend *b, size_t *cursor, struct model_line *l)
 {
-	char check[MODEL_CHECK_TEXT_MAX];
-	const struct {
-		bool is_set;
-		const char *key, *text; /* text NULL: the number */
-		uint32_t number;
-		bool is_hex;
-	} line[] = {
-		{true, "weight", .number = b->weight},
-		{true, "check", .text = check},
-		{b->quic_id, "quic_id", .number = b->quic_id, .is_hex = true},
-		{b->watch[0], "watch", .text = b->watch},
-		{b->is_any_container, "any_container", .text = "yes"},
-		/* A file says this by leaving the port out. */
-		{b->is_portless && b->port, "service_ports", .text = "yes"},
-		{b->is_outbound, "outbound", .text = "yes"},
-		{b->proxy[0], "proxy", .text = b->proxy},
-		{b->has_proxy_protocol, "proxy_protocol", .text = "yes"},
-		{b->follows_host, "follow_host", .text = "yes"},
-		{b->intake.is_standby, "standby", .text = "yes"},
-		{b->intake.max_conns, "max_conns", .number = b->intake.max_conns},
-		{b->intake.max_client_conns, "max_client_conns",
-		 .number = b->intake.max_client_conns},
-	};
-	char number[16];
+	while (model_settings[*cursor].key) {
+		const struct model_setting *s = &model_settings[(*cursor)++];
 
-	if (!*cursor) {
-		*cursor = 1;
-		if (b->ports.lo)
-			return set_range(l, "ports", &b->ports);
-	}
-	for (size_t i = *cursor - 1; i < sizeof(line) / sizeof(line[0]); i++) {
-		++*cursor;
-		if (!line[i].is_set)
-			continue;
-		if (line[i].text == check) /* formatting a check is slow */
-			model_check_text(&b->check, check);
-		snprintf(number, sizeof(number), line[i].is_hex ? "%08x" : "%u", line[i].number);
-		return set(l, line[i].key, line[i].text ?: number);
+		if (model_setting_text(b, s, l->value)) {
+			snprintf(l->key, sizeof(l->key), "%s", s->key);
+			return true;
+		}
 	}
 	return false;
 }

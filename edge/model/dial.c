@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "edge/base/value.h"
+
 bool model_dial_next(const char **list, struct model_dial *ret_dial)
 {
 	struct model_dial d;
@@ -14,7 +16,7 @@ bool model_dial_next(const char **list, struct model_dial *ret_dial)
 
 	if (sscanf(*list, "%31[^:]:%3[0-9]%n", d.region, digits, &len) != 2)
 		return false;
-	end = *list + len;
+	end = *list + len + ((*list)[len] == '%');
 	if (model_name_check(d.region) || strtoul(digits, NULL, 10) > 100 || (*end && *end != ','))
 		return false;
 	d.pct = (uint8_t)strtoul(digits, NULL, 10);
@@ -51,7 +53,7 @@ int model_dials_set(struct model_service *s, const char *list)
 	const char *at = list;
 	size_t len = 0;
 
-	if (!strcmp(list, "off")) {
+	if (value_is_off(list)) {
 		memset(s->dials, 0, sizeof(s->dials));
 		return 0;
 	}

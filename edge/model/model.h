@@ -238,8 +238,6 @@ struct model_intake {
 	uint32_t max_client_conns; /* likewise, from one client address */
 	bool is_standby;	   /* only while no ordinary backend of its region is usable */
 };
-/* Sets standby, max_conns or max_client_conns. -ENOENT: another key. -EINVAL: e has the value and what is expected. */
-int model_intake_set(struct model_intake *in, const char *key, const char *value, struct err *e);
 
 struct model_backend {
 	char service[MODEL_NAME_MAX];

@@ -9,6 +9,7 @@
 #include "bpf/abi/dp_abi.h"
 #include "edge/base/duration.h"
 #include "edge/base/suggest.h"
+#include "edge/base/value.h"
 #include "edge/model/dial.h"
 #include "edge/model/fields.h"
 #include "edge/model/share.h"
@@ -21,6 +22,7 @@ static const struct policy {
 	const char *name, *form, *want;
 	enum { NUMBER, SECONDS, ROWS, WORD, DIALS } kind;
 	uint32_t max;
+	enum value_unit unit;
 	const char *word[WORDS_MAX]; /* by value */
 } policies[] = {
 #define X(name, field, values, by_default, l4_proto, flags, ...) {l4_proto, flags, name, values},
@@ -135,9 +137,9 @@ static int read_number(const struct policy *k, const char *text, uint32_t *ret_v
 
 	if (k->kind == SECONDS)
 		(void)duration_parse_s(text, k->max, &n); /* leaves 0, which is refused below */
-	else if (!text[strspn(text, "0123456789")])
-		n = strtoull(text, NULL, 10);
-	if (n ? !is_value(k, n) : strcmp(text, "off") != 0)
+	else
+		(void)value_parse_number(text, k->unit, UINT32_MAX, &n); /* likewise */
+	if (n ? !is_value(k, n) : !value_is_off(text))
 		return -EINVAL;
 	*ret_value = (uint32_t)n;
 	return 0;
@@ -145,6 +147,10 @@ static int read_number(const struct policy *k, const char *text, uint32_t *ret_v
 
 static int read_word(const struct policy *k, const char *text, uint32_t *ret_value)
 {
+	bool is_on;
+
+	if (value_is_off(k->word[0]) && !value_parse_bool(text, &is_on))
+		text = k->word[is_on];
 	for (uint32_t i = 0; i < WORDS_MAX && k->word[i]; i++) {
 		if (!strcmp(text, k->word[i])) {
 			*ret_value = i;

@@ -14,9 +14,9 @@
 
 /* clang-format off */
 /* The kinds of values: their form in the help, their description in errors, and their parser's settings. */
-#define POLICY_PPS "N", "1 to 1000000000 packets per second, or off", NUMBER, .max = MODEL_PPS_MAX
+#define POLICY_PPS "N", "1 to 1000000000 packets per second, or off", NUMBER, .max = MODEL_PPS_MAX, .unit = VALUE_COUNT
 #define POLICY_BITS(bits) "BITS", "a prefix length from 1 to " #bits ", or off", NUMBER, .max = (bits)
-#define POLICY_PERCENT "PERCENT", "a percentage from 1 to 100, or off", NUMBER, .max = 100
+#define POLICY_PERCENT "PERCENT", "a percentage from 1 to 100, or off", NUMBER, .max = 100, .unit = VALUE_PERCENT
 #define POLICY_TIME(max_s, text) "DURATION", "a duration from 1s to " text ", or off", SECONDS, .max = (max_s)
 #define POLICY_ROWS "N", "251, 1021, 4099, 16381, 65537, or off", .kind = ROWS
 #define POLICY_WORDS(a, b) a "|" b, a " or " b, WORD, .max = 1, .word = {a, b}

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "edge/base/value.h"
 #include "edge/model/share.h"
 
 uint8_t model_check_proto(const struct model_check *c)
@@ -109,6 +110,7 @@ const char *model_proxy_note(bool has_proxy_protocol)
 int model_proxy_set(struct model_backend *b, const char *text, struct err *e)
 {
 	struct ip_port_range range[MODEL_PORTS_MAX];
+	char numeric[MODEL_PROXY_MAX]; /* older nodes and edgeproxy read only addresses */
 	struct ip_addr addr;
 
 	if (!parse_proxy(text, &addr, range))
@@ -116,7 +118,8 @@ int model_proxy_set(struct model_backend *b, const char *text, struct err *e)
 			       "proxy: got '%.60s', expected an address and up to 16 ports, such "
 			       "as 127.0.0.1:8080 or [::1]:80,5000-5099",
 			       text);
-	snprintf(b->proxy, sizeof(b->proxy), "%s", text);
+	snprintf(b->proxy, sizeof(b->proxy), "%s",
+		 value_expand_localhost(text, numeric, sizeof(numeric)));
 	return 0;
 }
 
@@ -210,9 +213,10 @@ const char *model_mapping_text(const struct model_port *p, char buf[24])
 
 int model_backend_addr_parse(const char *text, struct model_backend *b)
 {
-	char with_port[IP_TEXT_MAX + 8];
+	char with_port[IP_TEXT_MAX + 8], numeric[IP_TEXT_MAX];
 	uint16_t ignored;
 
+	text = value_expand_localhost(text, numeric, sizeof(numeric));
 	/* IPv6 needs its brackets here too: 2001:db8::1:80 is more likely a mistake than an address. */
 	snprintf(with_port, sizeof(with_port), "%.*s:1", IP_TEXT_MAX, text);
 	b->port = 0;

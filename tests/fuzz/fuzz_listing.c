@@ -13,7 +13,7 @@ static const char patterns[][MODEL_NAME_MAX] = {"web", "d*"};
 
 static void check_entry(const struct container_entry *en)
 {
-	if (!en->service[0] == !en->problem[0] || en->check.kind == MODEL_CHECK_EXEC)
+	if (!en->service[0] == !en->problem[0] || en->settings.check.kind == MODEL_CHECK_EXEC)
 		abort();
 	if (en->service[0] && strcmp(en->service, "web") != 0 && en->service[0] != 'd')
 		abort();

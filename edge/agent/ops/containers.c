@@ -95,16 +95,12 @@ static size_t backends_of(const struct sync *s, const struct container_entry *en
 		if (!ip_is_unicast(&en->addr[i]) ||
 		    !model_service_has_family(service, ip_is_v4(&en->addr[i]) ? 4 : 6))
 			continue;
-		*b = (struct model_backend){.addr = en->addr[i],
-					    .port = en->port,
-					    .is_portless = !en->port,
-					    .port_map = en->port_map,
-					    .weight = en->weight,
-					    .ports = en->ports,
-					    .check = en->check,
-					    .is_outbound = en->is_outbound,
-					    .intake = en->intake,
-					    .container = en->container};
+		*b = en->settings;
+		b->addr = en->addr[i];
+		b->port = en->port;
+		b->is_portless = !en->port;
+		b->port_map = en->port_map;
+		b->container = en->container;
 		b->container.engine = s->engine->id;
 		if (is_early(en))
 			b->container.health = MODEL_CONTAINER_UNHEALTHY;

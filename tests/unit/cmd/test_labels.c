@@ -67,8 +67,9 @@ static const char *describe(const struct labels *l, char text[1024])
 		if (en->service[0])
 			len += snprintf(text + len, (size_t)(1024 - len), "%s %s %u-%u %u %.3s;",
 					en->service, ip_port_text(&en->addr[0], en->port, addr),
-					en->ports.lo, en->ports.hi, en->weight,
-					model_check_text(&en->check, check));
+					en->settings.ports.lo, en->settings.ports.hi,
+					en->settings.weight,
+					model_check_text(&en->settings.check, check));
 	return text;
 }
 
@@ -98,12 +99,12 @@ static void test_container_when_labelled_then_entries_or_a_problem(void **state)
 		{WEB, "'host':{}", "it uses the host's network"},
 		{WEB ",'edge.port':'81'", "'host':{}", "web 192.0.0.8:81"},
 		{WEB, "", "it has no network: attach it"},
-		{WEB ",'edge.standby':'on'", FRONT,
-		 "label edge.standby: got 'on', expected yes or no"},
+		{WEB ",'edge.standby':'maybe'", FRONT,
+		 "label edge.standby: got 'maybe', expected yes or no"},
 		{WEB ",'edge.max_conns':'0'", FRONT,
 		 "label edge.max_conns: got '0', expected a number"},
-		{WEB ",'edge.outbound':'on'", FRONT,
-		 "label edge.outbound: got 'on', expected yes or no"},
+		{WEB ",'edge.outbound':'maybe'", FRONT,
+		 "label edge.outbound: got 'maybe', expected yes or no"},
 		{WEB ",'com.docker.compose.oneoff':'True'", FRONT, NULL},
 		{WEB ",'com.docker.compose.oneoff':'False'", FRONT, "web 172.18.0.2:0"},
 		{"'edge.port':'80'", FRONT, "the label edge.service is missing"},
@@ -247,13 +248,14 @@ static void test_report_when_it_names_a_program_or_file_then_edged_refuses(void 
 				  FRONT, &l),
 			 0);
 	assert_int_equal(send_report(&l.labels, "pid:5:77", &got), 0);
-	assert_int_equal(got.entry[0].weight, 7);
-	assert_true(got.entry[0].intake.is_standby);
-	assert_int_equal(got.entry[0].intake.max_conns, 90);
-	assert_int_equal(got.entry[0].intake.max_client_conns, 3);
+	assert_int_equal(got.entry[0].settings.weight, 7);
+	assert_true(got.entry[0].settings.intake.is_standby);
+	assert_int_equal(got.entry[0].settings.intake.max_conns, 90);
+	assert_int_equal(got.entry[0].settings.intake.max_client_conns, 3);
 	free(got.entry);
 	assert_int_equal(send_report(&l.labels, "pidfile:/etc/shadow", &got), -EINVAL);
-	assert_int_equal(model_check_parse("exec:run=true", &l.labels.entry[0].check, NULL), 0);
+	assert_int_equal(
+		model_check_parse("exec:run=true", &l.labels.entry[0].settings.check, NULL), 0);
 	assert_int_equal(send_report(&l.labels, "pid:5:77", &got), -EINVAL);
 }
 

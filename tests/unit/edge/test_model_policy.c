@@ -165,7 +165,7 @@ static void test_policy_set_when_bad_then_says_what(void **state)
 		{"pps=0", "policy pps: got '0'"},
 		{"pps=-1", "policy pps: got '-1'"},
 		{"pps= 1", "policy pps: got ' 1'"},
-		{"pps=1k", "policy pps: got '1k'"},
+		{"pps=1x", "policy pps: got '1x'"},
 		{"pps=1000000001", "policy pps: got '1000000001'"},
 		{"pps=99999999999999999999", "policy pps: got '99999999999999999999'"},
 		{"prefix4=33",
@@ -174,7 +174,7 @@ static void test_policy_set_when_bad_then_says_what(void **state)
 		 "policy prefix6: got '129', want a prefix length from 1 to 128, or off"},
 		{"rows=1", "policy rows: got '1', want 251, 1021, 4099, 16381, 65537, or off"},
 		{"rows=1000", "policy rows: got '1000'"},
-		{"quic=yes", "policy quic: got 'yes', want on or off"},
+		{"quic=maybe", "policy quic: got 'maybe', want on or off"},
 		{"return=back", "policy return: got 'back', want edge or direct"},
 		{"mtu=1400", "policy mtu: got '1400', want too-big or carry"},
 	};
