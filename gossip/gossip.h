@@ -398,6 +398,10 @@ bool gossip_core_next_record(const struct gossip_core *c, size_t *cursor,
 /* id NULL for shared kinds. */
 bool gossip_core_get_record(const struct gossip_core *c, const struct node_id *id, uint8_t kind,
 			    const char *key, struct record *ret_record);
+/* This node's own record, or a shared one, even if it is a tombstone. */
+bool gossip_core_get_latest(const struct gossip_core *c, uint8_t kind, const char *key,
+			    struct record *ret_record);
+uint64_t gossip_core_next_counter(const struct gossip_core *c); /* of a shared record */
 /* A blob (gossip/base/rblob.h) with the identity and value of `r`, shared with the table if possible. NULL: no memory. */
 struct rblob *gossip_core_hold_value(const struct gossip_core *c, const struct record *r);
 

@@ -227,6 +227,7 @@ static void after_cb(uv_work_t *w, int status)
 		s->status.is_broken = false;
 	} else {
 		requeue_batch(s);
+		s->has_group |= s->batch_count > BATCH_MAX;
 		s->status.is_broken = true;
 		s->status.last_error = r;
 		memcpy(s->status.last_text, s->batch_text, sizeof(s->status.last_text));
@@ -267,11 +268,12 @@ static void start_batch(struct store *s)
 
 	uv_timer_stop(&s->timer);
 	s->is_due = false;
-	while (s->batch_count < BATCH_MAX && (op = TAILQ_FIRST(&s->waiting))) {
+	while ((s->batch_count < BATCH_MAX || s->has_group) && (op = TAILQ_FIRST(&s->waiting))) {
 		queue_remove(s, op);
 		TAILQ_INSERT_TAIL(&s->batch, op, link);
 		s->batch_count++;
 	}
+	s->has_group = false;
 	s->is_working = true;
 	s->began_ns = uv_hrtime();
 	uv_queue_work(s->uv, &s->work, work_cb, after_cb); /* fails only without a work_cb */
@@ -292,7 +294,7 @@ static void kick(struct store *s)
 			   : s->waiter_count > 0 ? 0
 						 : STORE_LINGER_MS;
 
-	if (s->is_working || s->is_closed)
+	if (s->is_working || s->is_closed || s->is_grouping)
 		return;
 	if (!TAILQ_EMPTY(&s->waiting)) {
 		if (s->is_due || s->is_closing || wait_ms == 0)
@@ -323,6 +325,17 @@ void store_queue_close(struct store *s)
 }
 
 /* ---- writes */
+
+void store_group_begin(struct store *s)
+{
+	s->is_grouping = s->has_group = true;
+}
+
+void store_group_end(struct store *s)
+{
+	s->is_grouping = false;
+	kick(s);
+}
 
 static struct store_op *op_new(enum op_what what)
 {

@@ -82,6 +82,9 @@ int store_set_setting(struct store *s, const char *name, uint64_t value);
 typedef void (*store_cb)(int status, void *arg);
 /* Records of volatile kinds are refused (-EINVAL), malformed ones too (as record_check()). Tombstones are kept. */
 int store_write_record(struct store *s, const struct record *r, store_cb cb, void *arg);
+/* The writes between these calls are committed in one transaction, however many they are. */
+void store_group_begin(struct store *s);
+void store_group_end(struct store *s);
 int store_delete_record(struct store *s, const struct record *identity, store_cb cb, void *arg);
 int store_write_member(struct store *s, const struct store_member *m, store_cb cb, void *arg);
 /* Later calls for one writer replace the one that waits; in one transaction with the records queued before, unless more

@@ -29,6 +29,8 @@ struct store {
 	uv_timer_t timer;
 	bool is_due; /* the timer said so */
 	bool is_closing, is_closed;
+	bool is_grouping; /* no batch may start */
+	bool has_group;	  /* the next batch takes all that waits */
 	void (*close_cb)(void *arg);
 	void *close_arg;
 

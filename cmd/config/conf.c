@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cmd/config/conf_keys.h"
+#include "edge/base/value.h"
 #include "cmd/files/reader.h"
 #include "cmd/config/floating_hook.h"
 #include "edge/base/duration.h"
@@ -91,7 +92,25 @@ static int read_number(const char *value, uint32_t min, uint32_t max, uint32_t *
 
 static int parse_number(struct conf *c, const struct key *k, const char *value)
 {
-	return read_number(value, k->min, k->max, field(c, k->at));
+	uint64_t n;
+
+	if (value_parse_number(value, VALUE_COUNT, k->max, &n) || n < k->min)
+		return read_number(value, k->min, k->max, field(c, k->at)); /* it may be 0 */
+	*(uint32_t *)field(c, k->at) = (uint32_t)n;
+	return 0;
+}
+
+/* "512", "512M" or "1G" */
+static int parse_mib(struct conf *c, const struct key *k, const char *value)
+{
+	const char *unit = value + strspn(value, "0123456789");
+	uint64_t n = strtoull(value, NULL, 10), factor = strcmp(unit, "G") ? 1 : 1024;
+
+	if ((unit[0] && factor == 1 && strcmp(unit, "M") != 0) || n > k->max / factor ||
+	    n * factor < k->min)
+		return -EINVAL;
+	*(uint32_t *)field(c, k->at) = (uint32_t)(n * factor);
+	return 0;
 }
 
 static int parse_port(struct conf *c, const struct key *k, const char *value)
@@ -164,8 +183,10 @@ static int parse_listen(struct conf *c, const struct key *k, const char *value)
 {
 	struct ip_addr a;
 	uint16_t port;
+	char text[IP_TEXT_MAX];
 
 	(void)k;
+	value = value_expand_localhost(value, text, sizeof(text));
 	if (strcmp(value, "off") == 0) {
 		c->monitor_port = 0;
 		return 0;
@@ -432,7 +453,7 @@ const struct key conf_keys[] = {
 	{"forwarder", "socket", 0, parse_path, AT(fwd_socket), .want = WANT_PATH, .def = "/run/edge/edgefwd.sock"},
 	{"forwarder", "pin_dir", 0, parse_path, AT(pin_dir), .want = WANT_PATH, .def = "/sys/fs/bpf/edge"},
 	{"forwarder", "user", 0, parse_text, AT(fwd_user), .max = 32, .want = "a user name", .def = "edge"},
-	{"forwarder", "memory", 0, NUMBER(sizes.memory_mib, 32, 1u << 20, "a number of MiB from 32 to 1048576")},
+	{"forwarder", "memory", 0, .parse = parse_mib, .at = AT(sizes.memory_mib), .min = 32, .max = 1u << 20, .want = "a number of MiB from 32 to 1048576"},
 	{"forwarder", "rows", 0, NUMBER(sizes.rows, 1024, DP_ROWS_MAX, "a number from 1024 to 67108864")},
 	{"forwarder", "services", 0, NUMBER(sizes.svcs, 16, DP_SVC_MAX, "a number from 16 to 16384")},
 	{"forwarder", "backends", 0, NUMBER(sizes.backends, 16, DP_BACKEND_MAX, "a number from 16 to 262144")},

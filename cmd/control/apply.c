@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* apply, export: declared things (cmd/rpc/items.h), all of them in one request.
+/* apply: declared things (cmd/rpc/items.h), all of them in one request.
  *
  * apply      {text, is_done, digest: of the changes, changes: [{verb: "add" | "set" | "rm", what: "service dns",
  *             lines: ["+ KEY = VALUE", "- KEY = VALUE"], warning: optional}], faults: [{item: its index (nil = all), text}]}
  *             with faults nothing is done
- * export     {items: [[METHOD, params]], from_files: backends of this node that are left out: services.d has them}
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -20,14 +19,13 @@ struct apply {
 	struct ctl_ask *ask;
 	struct model_declared *want;
 	struct ctl_out faults, changes; /* lists */
-	struct agent_changes c;
+	struct agent_request request;
 	uint64_t digest;
 	bool is_look;
 };
 
 static void free_apply(struct apply *x)
 {
-	agent_changes_free(&x->c);
 	ctl_out_done(&x->faults);
 	ctl_out_done(&x->changes);
 	free(x->want);
@@ -64,13 +62,12 @@ static void put_lines(struct apply *x, const struct model_declared *d,
 
 static void put_change(struct apply *x, const struct agent_change_one *c)
 {
-	static const char *const verb[] = {"add", "set", "rm"};
 	char name[MODEL_DECLARED_NAME_MAX];
 
 	model_declared_name(c->is ? c->is : c->was, name);
 	x->digest = hash_add(x->digest, name, strlen(name) + 1);
 	ctl_map(&x->changes);
-	ctl_key_text(&x->changes, "verb", verb[c->verb]);
+	ctl_key_text(&x->changes, "verb", !c->is ? "rm" : c->was ? "set" : "add");
 	ctl_key_text(&x->changes, "what", name);
 	ctl_key_array(&x->changes, "lines");
 	put_lines(x, c->was, c->is, '-');
@@ -92,6 +89,7 @@ static void answer(struct apply *x, bool is_done, const char *text)
 		ctl_key_text(o, "text", text);
 		ctl_key_bool(o, "is_done", is_done);
 		ctl_key_text(o, "digest", digest);
+		ctl_put_receipt(o, x->request.receipt);
 		ctl_text(o, "changes");
 		ctl_packed(o, x->changes.sb.data, x->changes.sb.size);
 		ctl_text(o, "faults");
@@ -139,21 +137,19 @@ static void look_and_do(struct apply *x, struct agent *agent, const struct agent
 			const char *expected)
 {
 	char digest[20];
+	struct agent_changes c;
 
-	if (agent_changes_look(agent, p, &x->c)) {
-		ctl_ask_refuse(x->ask, -ENOMEM, "out of memory");
-		free_apply(x);
-		return;
-	}
+	agent_changes_look(agent, p, &x->request, &c);
+	memcpy(x->request.receipt->warning, c.outage.text, sizeof(c.outage.text));
 	x->digest = HASH_INIT;
-	for (size_t i = 0; i < x->c.count; i++)
-		put_change(x, &x->c.one[i]);
+	for (size_t i = 0; i < c.count; i++)
+		put_change(x, &c.one[i]);
 	ctl_end(&x->changes);
 	ctl_end(&x->faults);
 	snprintf(digest, sizeof(digest), "%016llx", (unsigned long long)x->digest);
-	if (x->c.fault_count)
+	if (c.fault_count)
 		answer(x, false, "refused, nothing is changed");
-	else if (!x->c.count)
+	else if (!c.count)
 		answer(x, false, "nothing to do");
 	else if (x->is_look)
 		answer(x, false, "nothing is changed yet");
@@ -163,18 +159,15 @@ static void look_and_do(struct apply *x, struct agent *agent, const struct agent
 			       "run the command again");
 		free_apply(x);
 	} else {
-		agent_changes_do(agent, &x->c, on_done, x);
+		(void)agent_changes_do(&c, NULL); /* it answers */
 	}
+	agent_changes_free(&c);
 }
 
 int ctl_apply(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
 {
 	struct apply *x = calloc(1, sizeof(*x));
-	struct agent_apply p = {.is_pruning = a->prune,
-				.may_proxy = a->is_root || a->verb[0],
-				.author = a->author,
-				.fault_cb = on_fault,
-				.arg = x};
+	struct agent_apply p = {.is_pruning = a->prune, .fault_cb = on_fault, .arg = x};
 
 	if (!x)
 		return err_set(e, -ENOMEM, "out of memory");
@@ -190,87 +183,13 @@ int ctl_apply(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
 		return e->code;
 	}
 	x->is_look = a->verb[0];
+	x->request = ctl_ask_request(ask, a);
+	x->request.cb = on_done;
+	x->request.arg = x;
+	x->request.is_root |= x->is_look;
 	p.want = x->want;
 	ctl_array(&x->faults);
 	ctl_array(&x->changes);
 	look_and_do(x, ctl_ask_config(ask)->agent, &p, a->spec);
 	return 0;
-}
-
-/* ---- export */
-
-static void put_item(struct ctl_out *o, const struct model_declared *d)
-{
-	msgpack_sbuffer sb;
-
-	msgpack_sbuffer_init(&sb);
-	ctl_declared_pack(d, &sb);
-	ctl_packed(o, sb.data, sb.size);
-	msgpack_sbuffer_destroy(&sb);
-}
-
-static int cmp_filter(const void *a, const void *b)
-{
-	const struct model_filter *x = *(const struct model_filter *const *)a,
-				  *y = *(const struct model_filter *const *)b;
-	int c = strcmp(x->service, y->service);
-	char one[MODEL_KEY_MAX], two[MODEL_KEY_MAX];
-
-	if (!c)
-		c = strcmp(x->why, y->why);
-	return c ? c : strcmp(model_filter_key(x, one), model_filter_key(y, two));
-}
-
-static int put_filters(const struct ctl_look *l, struct ctl_out *o)
-{
-	size_t count;
-	const struct model_filter **filter = agent_filters(l->cfg->agent, &count);
-
-	if (!filter)
-		return -ENOMEM;
-	qsort(filter, count, sizeof(struct model_filter *), cmp_filter);
-	for (size_t i = 0; i < count; i++) {
-		struct model_declared d;
-
-		if (model_filter_is_lease(filter[i]))
-			continue;
-		memset(&d, 0, sizeof(d));
-		d.kind = MODEL_KIND_FILTER;
-		d.filter = *filter[i];
-		put_item(o, &d);
-	}
-	free(filter);
-	return 0;
-}
-
-int ctl_export(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o, struct err *e)
-{
-	const struct route_view *v = l->v.view;
-	size_t from_files = 0;
-	struct model_declared d;
-	int err;
-
-	(void)a;
-	memset(&d, 0, sizeof(d));
-	ctl_key_array(o, "items");
-	d.kind = MODEL_KIND_SERVICE;
-	for (size_t i = 0; i < v->service_count; i++) {
-		d.service = v->service[i];
-		put_item(o, &d);
-	}
-	d.kind = MODEL_KIND_BACKEND;
-	for (size_t i = 0; i < v->backend_count; i++) {
-		const struct route_backend *b = &v->backend[l->by_service[i]];
-
-		if (!ctl_is_self(l, &v->node[b->node_idx].id))
-			continue;
-		d.backend = route_backend_model(b);
-		from_files += d.backend.is_from_file;
-		if (!d.backend.is_from_file && !d.backend.container.engine)
-			put_item(o, &d);
-	}
-	err = put_filters(l, o);
-	ctl_end(o);
-	ctl_key_uint(o, "from_files", from_files);
-	return err ? err_set(e, err, "out of memory") : 0;
 }

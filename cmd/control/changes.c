@@ -5,14 +5,14 @@
 
 #include "cmd/control/internal.h"
 
-int ctl_service_add(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+int ctl_service_add(struct agent *agent, const struct ctl_args *a, const struct agent_request *q,
 		    struct err *e)
 {
 	struct model_service s;
 	int rc = ctl_args_service(a, &s, e);
 
 	if (!rc)
-		agent_service_add(agent, &s, d->cb, d->arg);
+		agent_service_add(agent, &s, q);
 	return rc;
 }
 
@@ -21,36 +21,29 @@ static int edit_service(const void *args, struct model_service *s, struct err *e
 	return ctl_args_service_set(args, s, e);
 }
 
-int ctl_service_set(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+int ctl_service_set(struct agent *agent, const struct ctl_args *a, const struct agent_request *q,
 		    struct err *e)
 {
-	const char *policy[MODEL_POLICIES_MAX];
-	struct agent_service_edit edit = {a->name, edit_service, a, !strcmp(a->verb, "force")};
 	int rc = ctl_args_service_set(a, NULL, e);
 
-	if (rc)
-		return rc;
-	for (size_t i = 0; i < a->policy.count; i++)
-		policy[i] = a->policy.text[i];
-	if (a->has & CTL_SERVICE_LISTS)
-		agent_service_edit(agent, &edit, d->cb, d->arg);
-	else
-		agent_service_set(agent, a->name, policy, a->policy.count, d->cb, d->arg);
-	return 0;
+	if (!rc)
+		agent_service_edit(agent, &(struct agent_service_edit){a->name, edit_service, a},
+				   q);
+	return rc;
 }
 
-int ctl_filter_add(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+int ctl_filter_add(struct agent *agent, const struct ctl_args *a, const struct agent_request *q,
 		   struct err *e)
 {
 	struct model_filter f;
 	int rc = ctl_args_filter(a, &f, e);
 
 	if (!rc)
-		agent_filter_add(agent, &f, d->cb, d->arg);
+		agent_filter_add(agent, &f, q);
 	return rc;
 }
 
-int ctl_filter_rm(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+int ctl_filter_rm(struct agent *agent, const struct ctl_args *a, const struct agent_request *q,
 		  struct err *e)
 {
 	struct model_filter f;
@@ -62,99 +55,147 @@ int ctl_filter_rm(struct agent *agent, const struct ctl_args *a, const struct ct
 	int rc = ctl_args_filter(a, &f, e);
 
 	if (!rc)
-		agent_filter_rm(agent, &choice, d->cb, d->arg);
+		agent_filter_rm(agent, &choice, q);
 	return rc;
 }
 
-int ctl_service_rm(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+int ctl_service_rm(struct agent *agent, const struct ctl_args *a, const struct agent_request *q,
 		   struct err *e)
 {
 	(void)e;
-	agent_service_rm(agent, a->name, d->cb, d->arg);
+	agent_service_rm(agent, a->name, q);
 	return 0;
 }
 
-int ctl_backend_add(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+int ctl_backend_add(struct agent *agent, const struct ctl_args *a, const struct agent_request *q,
 		    struct err *e)
 {
 	struct model_backend b;
 	int rc = ctl_args_backend(a, &b, e);
 
 	if (!rc)
-		agent_backend_add(agent, &b, d->cb, d->arg);
+		agent_backend_add(agent, &b, q);
 	return rc;
 }
 
-int ctl_backend_rm(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+int ctl_backend_rm(struct agent *agent, const struct ctl_args *a, const struct agent_request *q,
 		   struct err *e)
 {
 	(void)e;
-	agent_backend_rm(agent, a->spec, d->cb, d->arg);
+	agent_backend_rm(agent, a->spec, q);
 	return 0;
 }
 
-static struct agent_backend_edit backend_edit_of(const struct ctl_args *a,
-						 const struct model_check *check)
+static int edit_backend(const void *args, struct model_backend *b, struct err *e)
 {
-	return (struct agent_backend_edit){.spec = a->spec,
-					   .weight = (uint16_t)a->weight,
-					   .check = a->has & CTL_BIT(check) ? check : NULL,
-					   .is_portless = a->service_ports,
-					   .watch = a->watched[0] ? a->watched : NULL,
-					   .sets_outbound = a->outbound || a->no_outbound,
-					   .is_outbound = a->outbound,
-					   .intake_cb =
-						   a->has & CTL_INTAKE ? ctl_args_intake : NULL,
-					   .intake_arg = a,
-					   .proxy = a->has & CTL_BIT(proxy) ? a->proxy : NULL,
-					   .has_proxy_protocol = a->proxy_protocol,
-					   .is_root = a->is_root,
-					   .is_forced = !strcmp(a->verb, "force")};
+	return ctl_args_backend_edit(args, b, e);
 }
 
-int ctl_backend_set(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+static struct agent_backend_edit backend_edit_of(const struct ctl_args *a)
+{
+	bool has_more = a->has & CTL_SETTINGS & ~CTL_BIT(weight);
+
+	return (struct agent_backend_edit){a->spec, (uint16_t)a->weight,
+					   has_more ? edit_backend : NULL, a};
+}
+
+int ctl_backend_set(struct agent *agent, const struct ctl_args *a, const struct agent_request *q,
 		    struct err *e)
 {
-	struct model_check check = {0};
-	struct agent_backend_edit edit = backend_edit_of(a, &check);
+	struct agent_backend_edit edit = backend_edit_of(a);
 
-	if (ctl_args_backend_set(a, &check, e))
+	if (ctl_args_backend_set(a, e))
 		return -EINVAL;
-	agent_backend_edit(agent, &edit, d->cb, d->arg);
+	agent_backend_edit(agent, &edit, q);
 	return 0;
 }
 
-int ctl_publish_check(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+/* `backend` has the parameters of backend.add, once for each backend of `p`. */
+static int publish(struct agent *agent, struct agent_publication p, const struct ctl_args *a,
+		   struct ctl_args *backend, const struct agent_request *q, struct err *e)
+{
+	struct ctl_args edit = *a;
+
+	edit.add_ports = a->ports;
+	edit.ports.count = edit.vips.count = 0;
+	p.service_edit = (struct agent_service_edit){a->name, edit_service, &edit};
+	if (ctl_args_service(a, &p.service, e))
+		return e->code;
+	for (size_t i = 0; i < p.backend_count; i++) {
+		memcpy(backend[i].service, a->name, sizeof(a->name));
+		if (ctl_args_backend(&backend[i], &p.backend[i], e))
+			return e->code;
+		backend[i].has &= ~CTL_BIT(follow_host); /* an existing backend keeps its choice */
+		backend[i].follow_host = 0;
+		p.backend_edit[i] = backend_edit_of(&backend[i]);
+	}
+	agent_publish(agent, &p, q);
+	return 0;
+}
+
+int ctl_publish(struct agent *agent, const struct ctl_args *a, const struct agent_request *q,
+		struct err *e)
+{
+	struct ctl_args backend[AGENT_PUBLISHED_MAX];
+	struct agent_publication p = {0};
+	struct mp_reader r;
+
+	mp_reader_init(&r, a->items.bytes, a->items.len);
+	if (mp_read_array(&r, AGENT_PUBLISHED_MAX, &p.backend_count))
+		return err_set(e, -EINVAL, "publish: items: expected a list of at most %d backends",
+			       AGENT_PUBLISHED_MAX);
+	for (size_t i = 0; i < p.backend_count; i++) {
+		const uint8_t *params = r.p;
+
+		(void)mp_skip(&r); /* the whole list has been skipped before */
+		if (ctl_args_read(params, (size_t)(r.p - params), ctl_signature_find("backend.add"),
+				  &backend[i], e))
+			return e->code;
+	}
+	return publish(agent, p, a, backend, q, e);
+}
+
+int ctl_publish_check(struct agent *agent, const struct ctl_args *a, const struct agent_request *q,
 		      struct err *e)
 {
-	struct ctl_args added = *a; /* as service.set and backend.add take them */
-	struct agent_publication p = {
-		.service_edit = {a->name, edit_service, &added, !strcmp(a->verb, "force")}};
+	struct ctl_args backend = *a;
 
-	added.add_ports = a->ports;
-	added.ports.count = added.vips.count = 0;
-	memcpy(added.service, a->name, sizeof(added.service));
-	p.backend_edit = backend_edit_of(a, &p.backend.check);
-	if (ctl_args_service(a, &p.service, e) || ctl_args_backend(&added, &p.backend, e) ||
-	    agent_publication_check(agent, &p, e))
-		return e->code;
-	d->cb(0, "the service and the backend would be accepted", d->arg);
+	backend.has &= ~CTL_BIT(ports); /* they are the service's */
+	backend.ports.count = 0;
+	return publish(agent, (struct agent_publication){.backend_count = 1, .is_dry_run = true}, a,
+		       &backend, q, e);
+}
+
+int ctl_container_drain(struct agent *agent, const struct ctl_args *a,
+			const struct agent_request *q, struct err *e)
+{
+	(void)e;
+	agent_container_drain(agent, a->name,
+			      &(struct agent_order){.author = a->author, .reason = a->reason}, q);
+	return 0;
+}
+
+int ctl_container_undrain(struct agent *agent, const struct ctl_args *a,
+			  const struct agent_request *q, struct err *e)
+{
+	(void)e;
+	agent_container_drain(agent, a->name, NULL, q);
 	return 0;
 }
 
 static int backend_drain(struct agent *agent, bool is_drained, const struct ctl_args *a,
-			 const struct ctl_done *d, struct err *e)
+			 const struct agent_request *q, struct err *e)
 {
 	struct agent_order order = {
 		.author = a->author, .reason = a->reason, .seconds = a->seconds};
 
 	(void)e;
-	agent_backend_drain(agent, a->spec, is_drained, &order, d->cb, d->arg);
+	agent_backend_drain(agent, a->spec, is_drained, &order, q);
 	return 0;
 }
 
 static int drain(struct agent *agent, enum agent_drain_scope scope, bool is_drained,
-		 const struct ctl_args *a, const struct ctl_done *d, struct err *e)
+		 const struct ctl_args *a, const struct agent_request *q, struct err *e)
 {
 	struct agent_order order = {
 		.author = a->author, .reason = a->reason, .seconds = a->seconds};
@@ -163,79 +204,79 @@ static int drain(struct agent *agent, enum agent_drain_scope scope, bool is_drai
 		return err_set(e, -EINVAL, "--edge-only cannot be used with --backends-only");
 	if (a->edge_only || a->backends_only)
 		order.part = a->edge_only ? MODEL_DRAIN_EDGE : MODEL_DRAIN_BACKENDS;
-	agent_drain(agent, scope, a->name, is_drained, &order, d->cb, d->arg);
+	agent_drain(agent, scope, a->name, is_drained, &order, q);
 	return 0;
 }
 
-int ctl_backend_drain(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+int ctl_backend_drain(struct agent *agent, const struct ctl_args *a, const struct agent_request *q,
 		      struct err *e)
 {
-	return backend_drain(agent, true, a, d, e);
+	return backend_drain(agent, true, a, q, e);
 }
 
-int ctl_backend_undrain(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
-			struct err *e)
+int ctl_backend_undrain(struct agent *agent, const struct ctl_args *a,
+			const struct agent_request *q, struct err *e)
 {
-	return backend_drain(agent, false, a, d, e);
+	return backend_drain(agent, false, a, q, e);
 }
 
-int ctl_node_drain(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+int ctl_node_drain(struct agent *agent, const struct ctl_args *a, const struct agent_request *q,
 		   struct err *e)
 {
-	return drain(agent, AGENT_DRAIN_NODE, true, a, d, e);
+	return drain(agent, AGENT_DRAIN_NODE, true, a, q, e);
 }
 
-int ctl_node_undrain(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+int ctl_node_undrain(struct agent *agent, const struct ctl_args *a, const struct agent_request *q,
 		     struct err *e)
 {
-	return drain(agent, AGENT_DRAIN_NODE, false, a, d, e);
+	return drain(agent, AGENT_DRAIN_NODE, false, a, q, e);
 }
 
-int ctl_region_drain(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+int ctl_region_drain(struct agent *agent, const struct ctl_args *a, const struct agent_request *q,
 		     struct err *e)
 {
-	return drain(agent, AGENT_DRAIN_REGION, true, a, d, e);
+	return drain(agent, AGENT_DRAIN_REGION, true, a, q, e);
 }
 
-int ctl_region_undrain(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+int ctl_region_undrain(struct agent *agent, const struct ctl_args *a, const struct agent_request *q,
 		       struct err *e)
 {
-	return drain(agent, AGENT_DRAIN_REGION, false, a, d, e);
+	return drain(agent, AGENT_DRAIN_REGION, false, a, q, e);
 }
 
-int ctl_node_rm(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+int ctl_node_rm(struct agent *agent, const struct ctl_args *a, const struct agent_request *q,
 		struct err *e)
 {
 	struct agent_order order = {.author = a->author, .reason = a->reason};
 
 	if (strcmp(a->verb, "force") != 0)
-		return agent_node_rm_checked(agent, a->name, &order, d->cb, d->arg, e);
-	agent_node_rm(agent, a->name, &order, d->cb, d->arg);
+		return agent_node_rm_checked(agent, a->name, &order, q, e);
+	agent_node_rm(agent, a->name, &order, q);
 	return 0;
 }
 
-int ctl_node_restore(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+int ctl_node_restore(struct agent *agent, const struct ctl_args *a, const struct agent_request *q,
 		     struct err *e)
 {
 	(void)e;
-	agent_node_restore(agent, a->name, d->cb, d->arg);
+	agent_node_restore(agent, a->name, q);
 	return 0;
 }
 
-int ctl_node_replace(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
+int ctl_node_replace(struct agent *agent, const struct ctl_args *a, const struct agent_request *q,
 		     struct err *e)
 {
 	(void)e;
-	agent_node_replace(agent, !strcmp(a->verb, "force"), d->cb, d->arg);
+	agent_node_replace(agent, !strcmp(a->verb, "force"), q);
 	return 0;
 }
 
-int ctl_quarantine_release(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
-			   struct err *e)
+int ctl_quarantine_release(struct agent *agent, const struct ctl_args *a,
+			   const struct agent_request *q, struct err *e)
 {
 	int rc = agent_quarantine_release(agent, a->spec, e);
 
 	if (!rc)
-		d->cb(0, "released from quarantine and applied again", d->arg);
+		q->cb(0, "released from quarantine and applied again", q->arg);
 	return rc;
 }

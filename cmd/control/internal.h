@@ -102,6 +102,10 @@ struct ctl_ask;
 struct ctl_out *ctl_ask_begin(struct ctl_ask *ask);
 void ctl_ask_end(struct ctl_ask *ask);
 void ctl_ask_text(struct ctl_ask *ask, const char *text); /* ends it with the result {text} */
+/* The request for the agent, without its callback. Its receipt belongs to `ask`. */
+struct agent_request ctl_ask_request(struct ctl_ask *ask, const struct ctl_args *a);
+void ctl_put_receipt(struct ctl_out *o, const struct agent_receipt *r);
+void ctl_key_change(struct ctl_out *o, const char *key, uint32_t id); /* nil for 0 */
 void ctl_ask_refuse(struct ctl_ask *ask, int err, const char *text);
 const struct ctl_config *ctl_ask_config(const struct ctl_ask *ask); /* NULL: nobody waits */
 /* An operator has changed something, or could not. */
@@ -133,13 +137,9 @@ typedef int ctl_look_fn(const struct ctl_look *l, const struct ctl_args *a, stru
 typedef ctl_look_fn ctl_counted_fn, ctl_forked_fn;
 /* Returns 0 if it has taken the request. Otherwise the caller refuses the request with e. */
 typedef int ctl_async_fn(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
-struct ctl_done {
-	agent_cb cb;
-	void *arg;
-};
-/* Returns 0 if d->cb has been called, or will be called once. Otherwise it sets e. *d is valid only during the call. */
-typedef int ctl_change_fn(struct agent *agent, const struct ctl_args *a, const struct ctl_done *d,
-			  struct err *e);
+/* Returns 0 if q->cb has been called, or will be called once. Otherwise it sets e. *q is valid only during the call. */
+typedef int ctl_change_fn(struct agent *agent, const struct ctl_args *a,
+			  const struct agent_request *q, struct err *e);
 #define CTL_DECLARE(name, access, kind, handler, needs, optional) ctl_##kind##_fn handler;
 CTL_METHODS(CTL_DECLARE)
 #undef CTL_DECLARE

@@ -119,10 +119,44 @@ void ctl_ask_refuse(struct ctl_ask *ask, int err, const char *text)
 	ctl_ask_end(ask);
 }
 
+struct agent_request ctl_ask_request(struct ctl_ask *ask, const struct ctl_args *a)
+{
+	struct agent_request q = {.receipt = &ask->receipt,
+				  .guard_s = (uint32_t)a->guard,
+				  .is_root = a->is_root,
+				  .is_forced = a->force,
+				  .may_move_ports = !strcmp(a->verb, "force")};
+
+	memcpy(q.author, a->author, sizeof(q.author));
+	memcpy(q.message, a->message, sizeof(q.message));
+	return q;
+}
+
+void ctl_key_change(struct ctl_out *o, const char *key, uint32_t id)
+{
+	char text[12];
+
+	snprintf(text, sizeof(text), "%08x", id);
+	if (id)
+		ctl_key_text(o, key, text);
+	else
+		ctl_key_nil(o, key);
+}
+
+void ctl_put_receipt(struct ctl_out *o, const struct agent_receipt *r)
+{
+	if (r->change_id)
+		ctl_key_change(o, "change", r->change_id);
+	if (r->warning[0])
+		ctl_key_text(o, "warning", r->warning);
+}
+
 void ctl_ask_text(struct ctl_ask *ask, const char *text)
 {
-	if (ctl_ask_begin(ask))
+	if (ctl_ask_begin(ask)) {
 		ctl_key_text(&ask->peer->out, "text", text);
+		ctl_put_receipt(&ask->peer->out, &ask->receipt);
+	}
 	ctl_ask_end(ask);
 }
 

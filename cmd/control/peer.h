@@ -28,6 +28,7 @@ struct ctl_ask {
 	struct ctl_child *child; /* that works on it, or NULL */
 	uint64_t map_writes;	 /* when it began */
 	unsigned int tries;
+	struct agent_receipt receipt;
 };
 
 struct peer {

@@ -146,12 +146,14 @@ static int look(struct ctl_ask *ask, ctl_look_fn *fn, const struct ctl_args *a, 
 static int start(struct ctl_ask *ask, const struct ctl_args *a, struct err *e)
 {
 	const struct ctl_method *m = ask->method;
-	const struct ctl_done done = {on_agent, ask};
+	struct agent_request q = ctl_ask_request(ask, a);
 
+	q.cb = on_agent;
+	q.arg = ask;
 	if (m->async)
 		return m->async(a, ask, e);
 	if (m->change)
-		return m->change(ctl_ask_config(ask)->agent, a, &done, e);
+		return m->change(ctl_ask_config(ask)->agent, a, &q, e);
 	if (m->look)
 		return look(ask, m->look, a, e);
 	if (m->counted)

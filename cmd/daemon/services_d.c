@@ -117,6 +117,7 @@ struct wants {
 	struct services_d *s;
 	struct model_declared *thing;
 	const char **path;
+	bool *is_settled; /* an operator may have changed it since; only a reload restores it */
 	struct want_of {
 		struct file *file;
 		size_t i;
@@ -153,15 +154,17 @@ static int gather(struct services_d *s, struct wants *ret_wants)
 		count += s->files.file[i].declared.count;
 	w.thing = calloc(count + 1, sizeof(*w.thing));
 	w.path = calloc(count + 1, sizeof(*w.path));
+	w.is_settled = calloc(count + 1, sizeof(*w.is_settled));
 	w.of = calloc(count + 1, sizeof(*w.of));
 	*ret_wants = w;
-	if (!w.thing || !w.path || !w.of)
+	if (!w.thing || !w.path || !w.of || !w.is_settled)
 		return -ENOMEM;
 	for (size_t i = 0; i < s->files.count; i++) {
 		struct file *f = &s->files.file[i];
 
 		for (size_t k = 0; k < f->declared.count && !f->why[0]; k++) {
 			w.thing[w.count] = f->declared.thing[k];
+			w.is_settled[w.count] = !f->is_late;
 			w.path[w.count] = f->path;
 			w.of[w.count++] = (struct want_of){f, k};
 		}
@@ -175,6 +178,7 @@ static void free_wants(struct wants *w)
 	free(w->thing);
 	free(w->path);
 	free(w->of);
+	free(w->is_settled);
 }
 
 static size_t wrong_count(const struct files *f)
@@ -209,20 +213,6 @@ static void on_done(int status, const char *text, void *arg)
 	free_memory(s);
 }
 
-/* What a file brought before may have been changed by an operator since. Only a reload sets that right. */
-static void leave_the_rest(const struct wants *w, struct agent_changes *c)
-{
-	size_t kept = 0;
-
-	for (size_t i = 0; i < c->count; i++) {
-		if (c->one[i].is && !w->of[c->one[i].want].file->is_late)
-			free(c->one[i].was);
-		else
-			c->one[kept++] = c->one[i];
-	}
-	c->count = kept;
-}
-
 /* False: some file is refused; without it the others may be good. */
 static bool apply_good(struct services_d *s, struct wants *w, bool is_retry)
 {
@@ -230,25 +220,27 @@ static bool apply_good(struct services_d *s, struct wants *w, bool is_retry)
 				.count = w->count,
 				.is_pruning = !wrong_count(&s->files),
 				.file = w->path,
+				.is_settled = is_retry ? w->is_settled : NULL,
 				.fault_cb = on_fault,
 				.arg = w};
+	/* A file cannot say --force, and its backends must be removable. */
+	const struct agent_request q = {.cb = on_done,
+					.arg = s,
+					.author = "services.d",
+					.is_root = true,
+					.is_forced = true};
 	struct agent_changes c;
 
-	if (agent_changes_look(s->agent, &p, &c)) {
-		snprintf(s->files.why, sizeof(s->files.why), "%s: out of memory", s->dir);
-		return true;
-	}
+	agent_changes_look(s->agent, &p, &q, &c);
 	if (c.fault_count) {
 		agent_changes_free(&c);
 		return s->files.why[0]; /* else without the files that were refused */
 	}
-	if (is_retry)
-		leave_the_rest(w, &c);
 	if (c.count) {
 		edged_log("info", "files_applied", "dir=%s files=%zu changes=%zu", s->dir,
 			  s->files.count, c.count);
 		s->is_busy = true;
-		agent_changes_do(s->agent, &c, on_done, s);
+		(void)agent_changes_do(&c, NULL); /* it answers */
 	}
 	agent_changes_free(&c);
 	return true;

@@ -149,6 +149,7 @@ static void copy_shares(const struct conf *c, struct model_node *self)
 	self->knows_blocks = true;
 	self->knows_load = true;
 	self->knows_refining = true;
+	self->capabilities = MODEL_KNOWS_HISTORY;
 	for (size_t i = 0; i < c->share_count; i++) {
 		self->share.addr[self->share.addr_count++] = c->share[i];
 		self->share.wg_port = c->mesh_fabric ? 0 : c->wg_endpoint_port;

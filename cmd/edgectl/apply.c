@@ -11,7 +11,7 @@
 
 struct apply_options {
 	struct ectl_texts files;
-	bool is_prune, is_dry;
+	bool is_prune, is_dry, is_yes;
 };
 
 /* ---- the answer */
@@ -91,7 +91,6 @@ static int call(const struct ectl_line *l, struct ctl_client *c, const struct de
 		ctl_declared_pack(&d->thing[i], &items);
 	a.items = (struct ctl_value){(const uint8_t *)items.data, items.size};
 	a.has |= CTL_BIT(items);
-	ectl_fill_author(&a);
 	if (o->is_prune) {
 		a.prune = 1;
 		a.has |= CTL_BIT(prune);
@@ -104,7 +103,7 @@ static int call(const struct ectl_line *l, struct ctl_client *c, const struct de
 		snprintf(a.spec, sizeof(a.spec), "%.63s", digest);
 		a.has |= CTL_BIT(spec);
 	}
-	rc = ectl_call(c, "apply", &a, ret_result, e);
+	rc = ectl_change(l, c, "apply", &a, ret_result, e);
 	msgpack_sbuffer_destroy(&items);
 	return rc;
 }
@@ -120,7 +119,7 @@ static int apply(const struct ectl_line *l, struct ctl_client *c, struct declare
 		 enum ectl_exit *ret_exit, struct err *e)
 {
 	const struct apply_options *o = l->options;
-	bool is_look = !l->is_forced || o->is_dry, is_refused, is_due;
+	bool is_look = !(o->is_yes || l->is_forced) || o->is_dry, is_refused, is_due;
 	char digest[ECTL_TEXT_MAX] = "";
 	const msgpack_object *result;
 	int rc = call(l, c, d, is_look, "", &result, e);
@@ -198,8 +197,11 @@ const struct ectl_command ectl_apply_commands[] = {
 	 .option = {{"prune", NULL, "also remove everything that the files do not declare",
 		     OWN(is_prune)},
 		    {"dry-run", NULL, "show the differences and change nothing", OWN(is_dry)},
-		    {"yes", NULL, "make the changes without asking", ECTL_COMMON(is_forced)},
-		    {"force", NULL, "the same as --yes", ECTL_COMMON(is_forced)}},
+		    {"yes", NULL, "make the changes without asking", OWN(is_yes)},
+		    {"force", NULL, "the same as --yes, and override protect=on",
+		     ECTL_COMMON(is_forced)},
+		    ECTL_MESSAGE,
+		    ECTL_GUARD},
 	 .options_bytes = sizeof(struct apply_options),
 	 .run = run_apply},
 	{0},
@@ -207,11 +209,10 @@ const struct ectl_command ectl_apply_commands[] = {
 
 /* ---- export */
 
-static void show_export(const msgpack_object *r)
+static void write_items(FILE *f, const msgpack_object *r, const char *key)
 {
-	size_t count = ectl_count(r, "items");
+	size_t count = ectl_count(r, key);
 	struct model_declared *thing = ectl_need(calloc(count + 1, sizeof(*thing)));
-	unsigned long long left = ectl_uint(r, "from_files");
 	struct err e = {0};
 
 	for (size_t i = 0; i < count; i++) {
@@ -221,7 +222,7 @@ static void show_export(const msgpack_object *r)
 
 		msgpack_sbuffer_init(&sb);
 		msgpack_packer_init(&pk, &sb, msgpack_sbuffer_write);
-		msgpack_pack_object(&pk, *ectl_at(r, "items", i));
+		msgpack_pack_object(&pk, *ectl_at(r, key, i));
 		mp_reader_init(&reader, (const uint8_t *)sb.data, sb.size);
 		if (ctl_declared_read(&reader, &thing[i], &e)) {
 			ectl_error_line("edgectl: export: %s", e.text);
@@ -229,12 +230,37 @@ static void show_export(const msgpack_object *r)
 		}
 		msgpack_sbuffer_destroy(&sb);
 	}
+	declared_write(f, thing, count);
+	free(thing);
+}
+
+static void show_leftovers(const msgpack_object *r)
+{
+	char *text = NULL, *at;
+	size_t len;
+	FILE *f = ectl_need(open_memstream(&text, &len));
+
+	write_items(f, r, "leftovers");
+	fclose(f);
+	puts("\n# apply would refuse the following, because their service is removed or does not "
+	     "fit:");
+	for (char *line = strtok_r(ectl_need(text), "\n", &at); line;
+	     line = strtok_r(NULL, "\n", &at))
+		printf("# %s\n", line);
+	free(text);
+}
+
+static void show_export(const msgpack_object *r)
+{
+	unsigned long long left = ectl_uint(r, "from_files");
+
 	if (left)
 		printf("# Not listed: %llu of this node's backends, which are declared in "
 		       "services.d.\n\n",
 		       left);
-	declared_write(stdout, thing, count);
-	free(thing);
+	write_items(stdout, r, "items");
+	if (ectl_count(r, "leftovers"))
+		show_leftovers(r);
 }
 
 const struct ectl_command ectl_export_commands[] = {

@@ -195,9 +195,7 @@ static int run_add(const struct ectl_line *l, struct ctl_client *c, enum ectl_ex
 
 static int check_set(struct ectl_line *l, struct err *e)
 {
-	struct model_check check;
-
-	return set_watch(l, e) ? -EINVAL : ctl_args_backend_set(&l->args, &check, e);
+	return set_watch(l, e) ? -EINVAL : ctl_args_backend_set(&l->args, e);
 }
 
 /* "3.2 ms, 2s ago, the 4th like it; next in 700 ms" */
@@ -303,7 +301,8 @@ const struct ectl_command ectl_backend_commands[] = {
 		 {"pidfile", "PATH", "the same for the process in this PID file", OWN(pidfile)},
 		 {"unit", "NAME", "the same when this systemd unit has no process left", OWN(unit)},
 		 {"cgroup", "PATH", "the same when this control group has no process left",
-		  OWN(cgroup)}),
+		  OWN(cgroup)},
+		 ECTL_CHANGE_OPTIONS),
 	 .options_bytes = sizeof(struct add_options),
 	 .check = check_add,
 	 .run = run_add,
@@ -334,7 +333,7 @@ const struct ectl_command ectl_backend_commands[] = {
 	 .details = BACKEND_HELP "\n\nTo let its flows finish first, run backend drain --wait.",
 	 .example = "edgectl backend rm dns 10.0.0.5:5353",
 	 .positional = {BACKEND},
-	 .option = {ECTL_FORCE},
+	 .option = {ECTL_CHANGE_OPTIONS},
 	 .run = ectl_take_out,
 	 .show = ectl_show_text},
 	{.noun = "backend",
@@ -344,9 +343,10 @@ const struct ectl_command ectl_backend_commands[] = {
 	 .details = BACKEND_HELP "\n\nOnly the weight can be set from another node.",
 	 .example = "edgectl backend set dns 10.0.0.5:5353 --weight 50",
 	 .positional = {BACKEND},
-	 .option = ECTL_SETTINGS(
-		 SET, {"unit", "NAME", "systemd unit, as for backend add", OWN(unit)},
-		 {"cgroup", "PATH", "control group, as for backend add", OWN(cgroup)}, ECTL_FORCE),
+	 .option =
+		 ECTL_SETTINGS(SET, {"unit", "NAME", "systemd unit, as for backend add", OWN(unit)},
+			       {"cgroup", "PATH", "control group, as for backend add", OWN(cgroup)},
+			       ECTL_CHANGE_OPTIONS),
 	 .options_bytes = sizeof(struct add_options),
 	 .check = check_set,
 	 .run = ectl_move_ports,
@@ -360,7 +360,6 @@ const struct ectl_command ectl_backend_commands[] = {
 	 .positional = {BACKEND},
 	 .option = {ECTL_DRAIN_OPTIONS},
 	 .options_bytes = sizeof(struct ectl_drain_options),
-	 .check = ectl_check_author,
 	 .run = ectl_drain,
 	 .show = ectl_show_text},
 	{.noun = "backend",
@@ -370,7 +369,7 @@ const struct ectl_command ectl_backend_commands[] = {
 	 .details = BACKEND_HELP,
 	 .example = "edgectl backend undrain dns 10.0.0.5:5353",
 	 .positional = {BACKEND},
-	 .check = ectl_check_author,
+	 .option = {ECTL_CHANGE_OPTIONS},
 	 .show = ectl_show_text},
 	{0},
 };

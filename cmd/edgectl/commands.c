@@ -7,19 +7,35 @@
 #include "cmd/edgectl/edgectl.h"
 #include "edge/base/suggest.h"
 
-const struct ectl_command *const ectl_tables[] = {ectl_status_commands,	    ectl_node_commands,
-						  ectl_region_commands,	    ectl_publish_commands,
-						  ectl_service_commands,    ectl_backend_commands,
-						  ectl_container_commands,  ectl_route_commands,
-						  ectl_stats_commands,	    ectl_top_commands,
-						  ectl_trace_commands,	    ectl_hist_commands,
-						  ectl_capture_commands,    ectl_filter_commands,
-						  ectl_verify_commands,	    ectl_wait_commands,
-						  ectl_quarantine_commands, ectl_keys_commands,
-						  ectl_plan_commands,	    ectl_events_commands,
-						  ectl_mesh_commands,	    ectl_doctor_commands,
-						  ectl_apply_commands,	    ectl_export_commands,
-						  ectl_clients_commands,    NULL};
+const struct ectl_command *const ectl_tables[] = {ectl_status_commands,
+						  ectl_node_commands,
+						  ectl_region_commands,
+						  ectl_publish_commands,
+						  ectl_service_commands,
+						  ectl_backend_commands,
+						  ectl_container_commands,
+						  ectl_route_commands,
+						  ectl_stats_commands,
+						  ectl_top_commands,
+						  ectl_trace_commands,
+						  ectl_hist_commands,
+						  ectl_capture_commands,
+						  ectl_filter_commands,
+						  ectl_verify_commands,
+						  ectl_wait_commands,
+						  ectl_quarantine_commands,
+						  ectl_keys_commands,
+						  ectl_plan_commands,
+						  ectl_events_commands,
+						  ectl_mesh_commands,
+						  ectl_doctor_commands,
+						  ectl_apply_commands,
+						  ectl_export_commands,
+						  ectl_clients_commands,
+						  ectl_history_commands,
+						  ectl_undo_commands,
+						  ectl_resolve_commands,
+						  NULL};
 
 /* Verbs that people know from other tools. They apply to a noun that has no verb of that name. */
 static const struct {

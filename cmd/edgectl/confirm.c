@@ -240,9 +240,3 @@ int ectl_pass_force(struct ectl_line *l, struct err *e)
 {
 	return l->is_forced ? ctl_args_set(&l->args, CTL_A_verb, "force", "--force", e) : 0;
 }
-
-int ectl_check_removal(struct ectl_line *l, struct err *e)
-{
-	ectl_fill_author(&l->args);
-	return ectl_pass_force(l, e);
-}

@@ -9,7 +9,6 @@
 #define EDGES_WAIT_MS 30000 /* without --wait */
 
 struct container_options {
-	const char *name;
 	uint64_t wait_ms; /* 0 without --wait */
 };
 
@@ -72,6 +71,7 @@ static struct ectl_line backend_line(const struct ectl_line *l, const json_t *sp
 static int change_all(const struct ectl_line *l, struct ctl_client *c, const json_t *specs,
 		      bool is_drain, struct err *e)
 {
+	const msgpack_object *result;
 	int rc = 0;
 
 	for (size_t i = 0; i < json_array_size(specs) && is_drain && !rc; i++) {
@@ -79,16 +79,10 @@ static int change_all(const struct ectl_line *l, struct ctl_client *c, const jso
 
 		rc = ectl_confirm_take_out(&one, c, e);
 	}
-	for (size_t i = 0; i < json_array_size(specs) && !rc; i++) {
-		struct ectl_line one = backend_line(l, specs, i);
-		const msgpack_object *result;
-
-		rc = ectl_call(c, one.command->method, &one.args, &result, e);
-		if (rc)
-			break;
-		if (!l->is_json)
-			ectl_show_text(result);
-	}
+	if (!rc)
+		rc = ectl_change(l, c, l->command->method, &l->args, &result, e);
+	if (!rc && !l->is_json)
+		ectl_show_text(result);
 	return rc;
 }
 
@@ -101,7 +95,7 @@ static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 				       .ignores_flows = !o->wait_ms};
 	bool is_drain = !strcmp(l->command->verb, "drain"), is_done = true;
 	json_t *specs = ectl_need(json_array());
-	int rc = list_backends(c, o->name, specs, e);
+	int rc = list_backends(c, l->args.name, specs, e);
 
 	if (!rc)
 		rc = change_all(l, c, specs, is_drain, e);
@@ -125,28 +119,29 @@ static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 const struct ectl_command ectl_container_commands[] = {
 	{.noun = "container",
 	 .verb = "drain",
+	 .method = "container.drain",
 	 .help = "Stop sending new flows to a labelled container of this node.",
 	 .details = "Drains all backends of the container, and returns when every edge applies the "
 		    "drain. Open flows continue. The drain ends when the container restarts.",
 	 .example = "edgectl container drain web-1",
-	 .positional = {{"CONTAINER", OWN(name)}},
+	 .positional = {{"CONTAINER", ECTL_PARAM(name)}},
 	 .option = {{"reason", "TEXT", "a note that edgectl status shows", ECTL_PARAM(reason)},
 		    {"wait", "DURATION",
 		     "also wait until no flow is left; exit with 1 if that takes longer than "
 		     "DURATION (default: no limit)",
 		     OWN(wait_ms), .unit = ECTL_MILLISECONDS, .max = ECTL_WAIT_MAX_MS,
 		     .implied = "forever"},
-		    ECTL_FORCE},
+		    ECTL_CHANGE_OPTIONS},
 	 .options_bytes = sizeof(struct container_options),
-	 .check = ectl_check_author,
 	 .run = run},
 	{.noun = "container",
 	 .verb = "undrain",
+	 .method = "container.undrain",
 	 .help = "Send new flows to a drained container of this node again.",
 	 .example = "edgectl container undrain web-1",
-	 .positional = {{"CONTAINER", OWN(name)}},
+	 .positional = {{"CONTAINER", ECTL_PARAM(name)}},
 	 .options_bytes = sizeof(struct container_options),
-	 .check = ectl_check_author,
+	 .option = {ECTL_CHANGE_OPTIONS},
 	 .run = run},
 	{0},
 };

@@ -233,7 +233,7 @@ static int drain_and_wait(const struct ectl_line *l, struct ctl_client *c, const
 	int rc = ectl_confirm_take_out(l, c, e);
 
 	if (!rc)
-		rc = ectl_call(c, l->command->method, &l->args, &result, e);
+		rc = ectl_change(l, c, l->command->method, &l->args, &result, e);
 	if (rc)
 		return rc;
 	ectl_text(result, "text", text);

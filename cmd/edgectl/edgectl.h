@@ -26,7 +26,7 @@ enum ectl_exit {
 
 /* ---- commands */
 
-#define ECTL_OPTIONS_MAX 20
+#define ECTL_OPTIONS_MAX 24
 #define ECTL_WORDS_MAX 3
 struct ectl_line;
 struct ectl_command {
@@ -55,7 +55,8 @@ extern const struct ectl_command ectl_status_commands[], ectl_node_commands[],
 	ectl_filter_commands[], ectl_events_commands[], ectl_plan_commands[],
 	ectl_verify_commands[], ectl_wait_commands[], ectl_quarantine_commands[],
 	ectl_keys_commands[], ectl_mesh_commands[], ectl_doctor_commands[], ectl_apply_commands[],
-	ectl_clients_commands[], ectl_publish_commands[],
+	ectl_clients_commands[], ectl_publish_commands[], ectl_history_commands[],
+	ectl_undo_commands[], ectl_resolve_commands[],
 	ectl_export_commands[]; /* noun NULL ends each */
 extern bool ectl_is_wide;
 
@@ -103,9 +104,9 @@ void ectl_print_json_line(const json_t *j); /* on one line */
 void ectl_print_json(json_t *j);	    /* and lets go of it */
 /* The result of `status`, for a caller that does not need the backends. As ctl_call(). */
 int ectl_brief_status(struct ctl_client *c, const msgpack_object **ret_result, struct err *e);
-/* Before the call: who does this, the person behind sudo if there is one. */
-void ectl_fill_author(struct ctl_args *a);
-int ectl_check_author(struct ectl_line *l, struct err *e); /* the same, as .check: 0 */
+/* As ectl_call(), for a change. It adds the author and --force, and prints edged's warning. */
+int ectl_change(const struct ectl_line *l, struct ctl_client *c, const char *method,
+		const struct ctl_args *args, const msgpack_object **ret_result, struct err *e);
 /* As ectl_find_verb(), without aliases. */
 const struct ectl_command *ectl_find_exact(const struct ectl_command *table, const char *verb);
 
@@ -207,7 +208,7 @@ int ectl_drain_await(const struct ectl_line *l, struct ctl_client *c,
 	 "longer than DURATION (default: no limit)",                                               \
 	 ECTL_OWN(struct ectl_drain_options, wait_ms), .unit = ECTL_MILLISECONDS,                  \
 	 .max = ECTL_WAIT_MAX_MS, .implied = "forever"},                                           \
-	ECTL_FORCE
+	ECTL_CHANGE_OPTIONS
 /* clang-format on */
 /* "3 (2 TCP, 1 UDP)", "0" or "unknown", from the keys flows, tcp_flows and udp_flows. */
 const char *ectl_flows(const msgpack_object *map, char buf[ECTL_TEXT_MAX]);
@@ -233,17 +234,20 @@ int ectl_remove_service(const struct ectl_line *l, struct ctl_client *c, enum ec
 /* For a change that may move a backend's port. A person is asked, and a script needs --force. */
 int ectl_move_ports(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		    struct err *e);
-#define ECTL_FORCE                                                                                 \
-	{                                                                                          \
-		"force", NULL, "do not ask for confirmation", ECTL_COMMON(is_forced)               \
-	}
+/* clang-format off */
+#define ECTL_MESSAGE {"message", "TEXT", "a note that edgectl history shows", ECTL_PARAM(message)}
+#define ECTL_GUARD \
+	{"guard", "DURATION", "watch the clients for this time, and revert the change if it harms them", \
+	 ECTL_PARAM(guard), .unit = ECTL_SECONDS}
+#define ECTL_CHANGE_OPTIONS \
+	{"force", NULL, "do not ask for confirmation, and override protect=on", ECTL_COMMON(is_forced)}, ECTL_MESSAGE, ECTL_GUARD
+/* clang-format on */
 #define ECTL_FORCE_REMOVAL                                                                         \
 	{                                                                                          \
 		"force", NULL, "remove or replace a node even if this node may be cut off",        \
 			ECTL_COMMON(is_forced)                                                     \
 	}
-/* check() of commands whose --force is for edged. The second also fills in the author. */
+/* check() of commands whose --force is for edged. */
 int ectl_pass_force(struct ectl_line *l, struct err *e);
-int ectl_check_removal(struct ectl_line *l, struct err *e);
 
 #endif

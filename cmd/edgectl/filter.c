@@ -45,12 +45,6 @@ static int check(struct ectl_line *l, struct err *e)
 	return ctl_args_filter(&l->args, &f, e);
 }
 
-static int check_add(struct ectl_line *l, struct err *e)
-{
-	ectl_fill_author(&l->args);
-	return check(l, e);
-}
-
 const struct ectl_command ectl_filter_commands[] = {
 	{.noun = "filter",
 	 .verb = "add",
@@ -69,8 +63,8 @@ const struct ectl_command ectl_filter_commands[] = {
 		     ECTL_PARAM(lifetime), .unit = ECTL_SECONDS},
 		    {"owner", "OWNER", "keep the filter apart from those of other owners and nodes",
 		     ECTL_PARAM(owner)},
-		    ECTL_FORCE},
-	 .check = check_add,
+		    ECTL_CHANGE_OPTIONS},
+	 .check = check,
 	 .run = ectl_deny,
 	 .show = ectl_show_text},
 	{.noun = "filter",
@@ -91,7 +85,8 @@ const struct ectl_command ectl_filter_commands[] = {
 	 .option = {{"service", "SERVICE", "the service that the filter was added for (default: *)",
 		     ECTL_PARAM(service)},
 		    {"owner", "OWNER", "remove only this owner's filter", ECTL_PARAM(owner)},
-		    {"node", "NODE", "the owner's node (default: this node)", ECTL_PARAM(node)}},
+		    {"node", "NODE", "the owner's node (default: this node)", ECTL_PARAM(node)},
+		    ECTL_CHANGE_OPTIONS},
 	 .check = check,
 	 .show = ectl_show_text},
 	{.noun = "filter",
@@ -103,7 +98,8 @@ const struct ectl_command ectl_filter_commands[] = {
 	 .option = {{"service", "SERVICE",
 		     "remove only the filters that were added for this service",
 		     ECTL_PARAM(service)},
-		    {"node", "NODE", "the owner's node (default: this node)", ECTL_PARAM(node)}},
+		    {"node", "NODE", "the owner's node (default: this node)", ECTL_PARAM(node)},
+		    ECTL_CHANGE_OPTIONS},
 	 .check = check,
 	 .show = ectl_show_text},
 	{0},

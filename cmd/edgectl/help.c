@@ -21,6 +21,7 @@ static const char overview[] =
 	"  backend add|set|show|list|rm       Register the applications behind a service\n"
 	"  filter add|list|rm|flush           Deny or allow client addresses\n"
 	"  apply, export                      Load or save the configuration as a file\n"
+	"  history, undo, resolve             Show or revert changes; accept conflicts\n"
 	"Maintain\n"
 	"  backend|node|region drain|undrain  Stop or resume new flows (also: container)\n"
 	"  node list|show|rm|restore          Inspect nodes; remove a dead node\n"
@@ -32,7 +33,6 @@ static const char overview[] =
 	"  doctor, verify                     Check this machine; its forwarding tables\n"
 	"  route show, trace                  Explain where a service or a packet goes\n"
 	"  capture, hist, quarantine          Record or time packets; list bad records\n"
-	"\n"
 	"Details and examples: edgectl COMMAND --help. Also: edgectl help all, --version\n";
 
 static const char global_help[] =

@@ -518,8 +518,9 @@ const struct ectl_command ectl_mesh_commands[] = {
 	 .positional = {{"NODE", ECTL_PARAM(name)}},
 	 .option = {{"reason", "TEXT", "a note that is stored with the removal",
 		     ECTL_PARAM(reason)},
-		    ECTL_FORCE_REMOVAL},
-	 .check = ectl_check_removal,
+		    ECTL_FORCE_REMOVAL,
+		    ECTL_MESSAGE},
+	 .check = ectl_pass_force,
 	 .show = ectl_show_text},
 	{0},
 };

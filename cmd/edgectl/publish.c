@@ -50,7 +50,7 @@ static int check_publish(struct ectl_line *l, struct err *e)
 	return ctl_args_backend_edit(&a, &(struct model_backend){0}, e);
 }
 
-/* ---- before the first change */
+/* ---- before the change */
 
 /* A repeated command keeps the address of the first. */
 static int find_own_backends(struct publication *p, const msgpack_object *shown, struct err *e)
@@ -141,58 +141,47 @@ static int check_vips(const struct publication *p, struct err *e)
 	return 0;
 }
 
-static int check_backend(const struct publication *p, size_t f, struct err *e)
-{
-	struct ctl_args a = p->args;
-	int rc;
+/* ---- the change */
 
-	a.has |= CTL_BIT(addr);
-	model_backend_addr_text(&p->addr[f], 0, a.addr);
-	if (p->proxy[f][0] && ctl_args_set(&a, CTL_A_proxy, p->proxy[f], "--proxy", e))
-		return CTL_REFUSED;
-	rc = ectl_call(p->client, "publish.check", &a, NULL, e);
-	if (rc == CTL_REFUSED && p->line->is_forced && model_service_is_shared(&p->service) &&
-	    !ctl_args_set(&a, CTL_A_policy, "host_ports=take", "--force", e))
-		rc = ectl_call(p->client, "publish.check", &a, NULL, e);
-	return rc == CTL_REFUSED && e->code == -ENOSYS ? 0 : rc; /* an older edged cannot check */
-}
-
-/* ---- the changes */
-
-static int put_service(const struct publication *p, bool takes_ports, struct err *e)
+static int pack_backend(const struct publication *p, size_t f, msgpack_sbuffer *out, struct err *e)
 {
 	struct ctl_args a = p->args;
 
-	if (takes_ports)
-		(void)ctl_args_set(&a, CTL_A_policy, "host_ports=take", "--force",
-				   e); /* it has room */
-	if (p->is_new)
-		return ectl_call(p->client, "service.add", &a, NULL, e);
-	a.add_ports = a.ports;
-	a.has = (a.has & (CTL_BIT(policy) | CTL_BIT(edges) | CTL_BIT(verb))) | CTL_BIT(name) |
-		CTL_BIT(add_ports);
-	return ectl_call(p->client, "service.set", &a, NULL, e);
-}
-
-static int put_backend(const struct publication *p, size_t f, struct err *e)
-{
-	struct ctl_args a = p->args;
-	uint64_t settings = a.has & CTL_PUBLISH_SETTINGS & ~CTL_PROXY;
-	int rc;
-
-	a.has = settings | CTL_BIT(service) | CTL_BIT(addr) | CTL_BIT(spec) |
-		(p->is_main[f] ? CTL_BIT(follow_host) : 0);
+	a.has = (a.has & CTL_PUBLISH_SETTINGS & ~CTL_BIT(proxy)) | CTL_BIT(service) |
+		CTL_BIT(addr) | (p->is_main[f] ? CTL_BIT(follow_host) : 0);
 	a.follow_host = 1;
-	a.has |= p->args.has & (CTL_BIT(proxy_protocol) | CTL_BIT(verb));
 	if (p->proxy[f][0] && ctl_args_set(&a, CTL_A_proxy, p->proxy[f], "--proxy", e))
 		return CTL_REFUSED;
 	memcpy(a.service, a.name, sizeof(a.service));
 	model_backend_addr_text(&p->addr[f], 0, a.addr);
-	snprintf(a.spec, sizeof(a.spec), "%s/%.60s", p->service.name, a.addr);
-	rc = ectl_call(p->client, "backend.add", &a, NULL, e);
-	if (rc != CTL_REFUSED || e->code != -EEXIST)
-		return rc;
-	return settings || p->proxy[f][0] ? ectl_call(p->client, "backend.set", &a, NULL, e) : 0;
+	ctl_args_pack(&a, out);
+	return 0;
+}
+
+static int make_change(const struct publication *p, const bool is_used[2], struct err *e)
+{
+	const struct ectl_line *l = p->line;
+	const msgpack_object *result;
+	struct ctl_args a = p->args;
+	msgpack_sbuffer items = {0};
+	msgpack_packer pk;
+	int rc = 0;
+
+	msgpack_packer_init(&pk, &items, msgpack_sbuffer_write);
+	msgpack_pack_array(&pk, (size_t)is_used[0] + is_used[1]);
+	for (size_t f = 0; f < 2 && !rc; f++)
+		rc = is_used[f] ? pack_backend(p, f, &items, e) : 0;
+	a.items = (struct ctl_value){(const uint8_t *)items.data, items.size};
+	a.has |= CTL_BIT(items);
+	if (!rc)
+		rc = ectl_change(l, p->client, "publish", &a, &result, e);
+	/* The policy also covers ports that are added later, so it is set only if it is needed. */
+	if (rc == CTL_REFUSED && e->code == -EADDRINUSE && l->is_forced &&
+	    model_service_is_shared(&p->service) &&
+	    !ctl_args_set(&a, CTL_A_policy, "host_ports=take", "--force", e))
+		rc = ectl_change(l, p->client, "publish", &a, &result, e);
+	msgpack_sbuffer_destroy(&items);
+	return rc;
 }
 
 /* ---- the result */
@@ -215,12 +204,7 @@ static int list_addresses(const struct publication *p, json_t *list, struct err 
 			list,
 			ctl_text_json(ectl_str(at, ectl_has(at, "behind") ? "behind" : "address")));
 	}
-	if (json_array_size(list))
-		return 0;
-	(void)err_set(e, -EADDRNOTAVAIL,
-		      "no edge shares its address: choose a VIP with --vip, or set share in an "
-		      "edge's edge.conf");
-	return CTL_REFUSED;
+	return 0;
 }
 
 static bool has_spread(const struct publication *p)
@@ -330,7 +314,6 @@ static int run_publish(const struct ectl_line *l, struct ctl_client *c, enum ect
 	const struct publish_options *o = l->options;
 	struct publication p = {.line = l, .client = c, .args = l->args};
 	struct ip_addr given;
-	struct err ignored;
 	json_t *addresses;
 	bool is_used[2];
 	int rc;
@@ -349,27 +332,15 @@ static int run_publish(const struct ectl_line *l, struct ctl_client *c, enum ect
 	}
 	if (l->is_forced)
 		(void)ctl_args_set(&p.args, CTL_A_verb, "force", "--force", e); /* it fits */
-	for (size_t f = 0; f < 2 && !rc; f++)
-		rc = is_used[f] ? check_backend(&p, f, e) : 0;
-	if (!rc) {
-		rc = put_service(&p, false, e);
-		/* The policy also covers ports that are added later, so it is set only if it is needed. */
-		if (rc == CTL_REFUSED && l->is_forced && model_service_is_shared(&p.service))
-			rc = put_service(&p, true, e);
-	}
+	rc = make_change(&p, is_used, e);
 	if (rc && e->code == -EXDEV)
 		ectl_error_line("edgectl: nothing was changed, because this change needs --force:");
 	if (rc)
 		return rc;
 	addresses = ectl_need(json_array());
 	rc = list_addresses(&p, addresses, e);
-	for (size_t f = 0; f < 2 && !rc; f++)
-		rc = is_used[f] ? put_backend(&p, f, e) : 0;
 	if (!rc)
 		report(&p, addresses);
-	else if (p.is_new)
-		(void)ectl_call(p.client, "service.rm", &p.args, NULL,
-				&ignored); /* the first error is reported */
 	json_decref(addresses);
 	return rc;
 }
@@ -405,7 +376,8 @@ const struct ectl_command ectl_publish_commands[] = {
 		 {"force", NULL,
 		  "take ports on which a sharing host listens, and change mappings that are in "
 		  "use",
-		  ECTL_COMMON(is_forced)}),
+		  ECTL_COMMON(is_forced)},
+		 ECTL_MESSAGE, ECTL_GUARD),
 	 .options_bytes = sizeof(struct publish_options),
 	 .check = check_publish,
 	 .run = run_publish},

@@ -39,25 +39,8 @@ void ectl_answer(const struct ectl_line *l, const msgpack_object *result, enum e
 		*ret_exit = l->command->judge(result);
 }
 
-int ectl_ask_once(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
-		  struct err *e)
-{
-	const msgpack_object *result;
-	int rc = ectl_call(c, l->command->method, &l->args, &result, e);
-
-	if (rc)
-		return rc;
-	ectl_answer(l, result, ret_exit);
-	return 0;
-}
-
-int ectl_brief_status(struct ctl_client *c, const msgpack_object **ret_result, struct err *e)
-{
-	return ectl_call(c, "status", &(struct ctl_args){.has = CTL_BIT(limit), .limit = 1},
-			 ret_result, e);
-}
-
-void ectl_fill_author(struct ctl_args *a)
+/* The author is the person behind sudo, if there is one. */
+static void fill_author(struct ctl_args *a)
 {
 	const char *sudo = getenv("SUDO_USER");
 	const struct passwd *pw = getpwuid(getuid());
@@ -71,11 +54,50 @@ void ectl_fill_author(struct ctl_args *a)
 	a->has |= CTL_BIT(author);
 }
 
-int ectl_check_author(struct ectl_line *l, struct err *e)
+/* During an upgrade, edged may be too old for a parameter. It then has no history and no policy protect. */
+static uint64_t refused_parameter(const struct err *e)
 {
-	(void)e;
-	ectl_fill_author(&l->args);
+	if (strstr(e->text, "takes no parameter 'author'"))
+		return CTL_BIT(author);
+	return strstr(e->text, "takes no parameter 'force'") ? CTL_BIT(force) : 0;
+}
+
+int ectl_change(const struct ectl_line *l, struct ctl_client *c, const char *method,
+		const struct ctl_args *args, const msgpack_object **ret_result, struct err *e)
+{
+	struct ctl_args a = *args;
+	int rc;
+
+	fill_author(&a);
+	a.force = 1;
+	a.has |= l->is_forced ? CTL_BIT(force) : 0;
+	while ((rc = ectl_call(c, method, &a, ret_result, e)) == CTL_REFUSED &&
+	       (a.has & refused_parameter(e)))
+		a.has &= ~refused_parameter(e);
+	if (!rc && ectl_has(*ret_result, "warning"))
+		ectl_error_line("edgectl: warning: %s", ectl_str(*ret_result, "warning"));
+	return rc;
+}
+
+int ectl_ask_once(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
+		  struct err *e)
+{
+	const msgpack_object *result;
+	const char *method = l->command->method;
+	int rc = ctl_signature_find(method)->takes & CTL_BIT(author)
+			 ? ectl_change(l, c, method, &l->args, &result, e)
+			 : ectl_call(c, method, &l->args, &result, e);
+
+	if (rc)
+		return rc;
+	ectl_answer(l, result, ret_exit);
 	return 0;
+}
+
+int ectl_brief_status(struct ctl_client *c, const msgpack_object **ret_result, struct err *e)
+{
+	return ectl_call(c, "status", &(struct ctl_args){.has = CTL_BIT(limit), .limit = 1},
+			 ret_result, e);
 }
 
 const struct ectl_command *ectl_find_exact(const struct ectl_command *table, const char *verb)

@@ -10,6 +10,7 @@
 #include <msgpack.h>
 #include <sys/types.h>
 
+#include "edge/history/entry.h"
 #include "edge/model/ports.h"
 #include "edge/model/settings.h"
 
@@ -64,6 +65,10 @@
 	X(prune, NUMBER, 1)                                                                        \
 	X(edge_only, NUMBER, 1)                                                                    \
 	X(backends_only, NUMBER, 1)                                                                \
+	X(change, TEXT, 64)                                                                        \
+	X(message, TEXT, HISTORY_MESSAGE_MAX)                                                      \
+	X(guard, NUMBER, HISTORY_GUARD_S_MAX)                                                      \
+	X(force, NUMBER, 1)                                                                        \
 	X(items, VALUE, 0)
 
 /* clang-format off */
@@ -157,17 +162,16 @@ void ctl_args_put_settings(struct ctl_args *a, const struct model_backend *b);
 int ctl_args_service(const struct ctl_args *a, struct model_service *ret_service, struct err *e);
 int ctl_args_backend(const struct ctl_args *a, struct model_backend *ret_backend, struct err *e);
 #define CTL_PROXY (CTL_BIT(proxy) | CTL_BIT(proxy_protocol))
-#define CTL_INTAKE                                                                                 \
-	(CTL_BIT(standby) | CTL_BIT(no_standby) | CTL_BIT(max_conns) | CTL_BIT(max_client_conns))
-/* Applies those parameters of a struct ctl_args to *in. */
-int ctl_args_intake(const void *args, struct model_intake *in, struct err *e);
+/* The parameters of a change that the history records, and of one that can harm a service. */
+#define CTL_RECORDED (CTL_BIT(author) | CTL_BIT(message))
+#define CTL_CHANGE (CTL_RECORDED | CTL_BIT(guard) | CTL_BIT(force))
 /* The parameters of service.set other than policies. */
 #define CTL_SERVICE_LISTS                                                                          \
 	(CTL_BIT(vips) | CTL_BIT(ports) | CTL_BIT(add_ports) | CTL_BIT(rm_ports) | CTL_BIT(edges))
 /* Applies service.set to *s. If s is NULL, only checks the syntax. */
 int ctl_args_service_set(const struct ctl_args *a, struct model_service *s, struct err *e);
-/* Checks backend.set. Writes *ret_check if a check is given. */
-int ctl_args_backend_set(const struct ctl_args *a, struct model_check *ret_check, struct err *e);
+/* Checks backend.set. */
+int ctl_args_backend_set(const struct ctl_args *a, struct err *e);
 /* Verb too if there is one; "*" is every service. */
 int ctl_args_filter(const struct ctl_args *a, struct model_filter *ret_filter, struct err *e);
 /* "udp/53", "tcp/5000-5999", "80/tcp", "tcp/80:8080" or "80:8080/tcp". */

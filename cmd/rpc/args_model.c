@@ -170,18 +170,6 @@ int ctl_args_service(const struct ctl_args *a, struct model_service *ret_service
 	return 0;
 }
 
-int ctl_args_intake(const void *args, struct model_intake *in, struct err *e)
-{
-	struct ctl_args a = *(const struct ctl_args *)args;
-	struct model_backend b = {.intake = *in};
-
-	a.ports.count = 0; /* in publish.check, they are the service's */
-	if (ctl_args_backend_edit(&a, &b, e))
-		return -EINVAL;
-	*in = b.intake;
-	return 0;
-}
-
 int ctl_args_backend(const struct ctl_args *a, struct model_backend *ret_backend, struct err *e)
 {
 	static const char method[] = "backend add";
@@ -203,7 +191,7 @@ int ctl_args_backend(const struct ctl_args *a, struct model_backend *ret_backend
 	return 0;
 }
 
-int ctl_args_backend_set(const struct ctl_args *a, struct model_check *ret_check, struct err *e)
+int ctl_args_backend_set(const struct ctl_args *a, struct err *e)
 {
 	struct model_backend b = {0};
 
@@ -213,11 +201,7 @@ int ctl_args_backend_set(const struct ctl_args *a, struct model_check *ret_check
 		return err_set(
 			e, -EINVAL,
 			"an option such as --check, --service-ports or --weight is required");
-	if (ctl_args_backend_edit(a, &b, e))
-		return -EINVAL;
-	if (a->has & CTL_BIT(check))
-		*ret_check = b.check;
-	return 0;
+	return ctl_args_backend_edit(a, &b, e) ? -EINVAL : 0;
 }
 
 static bool is_owner(const char *text)

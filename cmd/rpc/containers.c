@@ -150,7 +150,6 @@ static int read_entry(struct mp_reader *r, struct container_entry *en)
 	    model_check_parse(check, &en->settings.check, &why) ||
 	    read_appended(r, fields - FIXED_FIELDS, &en->settings))
 		return -EBADMSG;
-	en->is_outbound = en->settings.is_outbound;
 	return en->container.name[0] && is_allowed(en) ? 0 : -EBADMSG;
 }
 

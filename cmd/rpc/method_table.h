@@ -11,7 +11,7 @@
  *         counted  As look, but a call with `count` first waits for flow counts from other nodes.
  *         forked   The handler reads the snapshot in a child process, because it may take long.
  *         async    The handler takes the request, and answers it now or later.
- *         change   The handler passes a change to the agent, whose answer is logged and sent as {text}.
+ *         change   The handler passes a change to the agent, whose answer is logged and sent as {text, change, warning}.
  *
  * The row declares its handler with the type ctl_KIND_fn; see cmd/control/internal.h.
  */
@@ -25,62 +25,67 @@
 	  CTL_BIT(count) | CTL_BIT(limit) | CTL_BIT(seconds) | CTL_BIT(verb))                      \
 	X("node.list", READ, look, ctl_node_list, 0, 0)                                            \
 	X("service.add", WRITE, change, ctl_service_add,                                           \
-	  CTL_BIT(name) | CTL_BIT(vips) | CTL_BIT(ports), CTL_BIT(policy) | CTL_BIT(edges))        \
+	  CTL_BIT(name) | CTL_BIT(vips) | CTL_BIT(ports),                                          \
+	  CTL_BIT(policy) | CTL_BIT(edges) | CTL_CHANGE)                                           \
 	X("service.set", WRITE, change, ctl_service_set, CTL_BIT(name),                            \
-	  CTL_BIT(policy) | CTL_SERVICE_LISTS | CTL_BIT(verb))                                     \
+	  CTL_BIT(policy) | CTL_SERVICE_LISTS | CTL_BIT(verb) | CTL_CHANGE)                        \
 	X("service.list", READ, look, ctl_service_list, 0, 0)                                      \
 	X("service.show", READ, counted, ctl_service_show, CTL_BIT(name),                          \
 	  CTL_BIT(count) | CTL_BIT(seconds))                                                       \
-	X("service.rm", WRITE, change, ctl_service_rm, CTL_BIT(name), 0)                           \
+	X("service.rm", WRITE, change, ctl_service_rm, CTL_BIT(name), CTL_CHANGE)                  \
 	X("backend.add", WRITE, change, ctl_backend_add, CTL_BIT(service) | CTL_BIT(addr),         \
-	  CTL_BIT(ports) | CTL_BIT(weight) | CTL_BIT(check) | CTL_BIT(quic_id) |                   \
-		  CTL_BIT(watched) | CTL_BIT(any_container) | CTL_BIT(follow_host) | CTL_PROXY |   \
-		  CTL_BIT(outbound) | CTL_INTAKE)                                                  \
+	  CTL_ADD_SETTINGS | CTL_CHANGE)                                                           \
 	X("publish.check", WRITE, change, ctl_publish_check,                                       \
 	  CTL_BIT(name) | CTL_BIT(vips) | CTL_BIT(ports) | CTL_BIT(addr),                          \
-	  CTL_BIT(policy) | CTL_BIT(edges) | CTL_BIT(verb) | CTL_BIT(check) | CTL_BIT(watched) |   \
-		  CTL_PROXY | CTL_BIT(outbound) | CTL_INTAKE)                                      \
+	  CTL_BIT(policy) | CTL_BIT(edges) | CTL_BIT(verb) | CTL_PUBLISH_SETTINGS)                 \
+	X("publish", WRITE, change, ctl_publish,                                                   \
+	  CTL_BIT(name) | CTL_BIT(vips) | CTL_BIT(ports) | CTL_BIT(items),                         \
+	  CTL_BIT(policy) | CTL_BIT(edges) | CTL_BIT(verb) | CTL_CHANGE)                           \
 	X("apply", PREVIEW, async, ctl_apply, CTL_BIT(items),                                      \
-	  CTL_BIT(prune) | CTL_BIT(verb) | CTL_BIT(spec) | CTL_BIT(author))                        \
+	  CTL_BIT(prune) | CTL_BIT(verb) | CTL_BIT(spec) | CTL_CHANGE)                             \
 	X("export", READ, look, ctl_export, 0, 0)                                                  \
+	X("change.list", READ, look, ctl_change_list, 0,                                           \
+	  CTL_BIT(service) | CTL_BIT(change) | CTL_BIT(count) | CTL_BIT(limit))                    \
+	X("change.undo", WRITE, change, ctl_change_undo, 0, CTL_BIT(change) | CTL_CHANGE)          \
+	X("change.resolve", WRITE, change, ctl_change_resolve, 0, CTL_RECORDED)                    \
 	X("containers.report", WRITE, async, ctl_containers_report, CTL_BIT(items), 0)             \
 	X("backend.list", READ, counted, ctl_backend_list, 0,                                      \
 	  CTL_BIT(service) | CTL_BIT(count) | CTL_BIT(seconds))                                    \
 	X("backend.show", READ, counted, ctl_backend_show, CTL_BIT(spec),                          \
 	  CTL_BIT(count) | CTL_BIT(seconds))                                                       \
-	X("backend.rm", WRITE, change, ctl_backend_rm, CTL_BIT(spec), 0)                           \
+	X("backend.rm", WRITE, change, ctl_backend_rm, CTL_BIT(spec), CTL_CHANGE)                  \
 	X("backend.set", WRITE, change, ctl_backend_set, CTL_BIT(spec),                            \
-	  CTL_BIT(weight) | CTL_BIT(check) | CTL_BIT(service_ports) | CTL_PROXY |                  \
-		  CTL_BIT(watched) | CTL_BIT(outbound) | CTL_BIT(no_outbound) | CTL_INTAKE |       \
-		  CTL_BIT(verb))                                                                   \
+	  CTL_SET_SETTINGS | CTL_BIT(verb) | CTL_CHANGE)                                           \
 	X("backend.drain", WRITE, change, ctl_backend_drain, CTL_BIT(spec),                        \
-	  CTL_BIT(seconds) | CTL_BIT(author) | CTL_BIT(reason))                                    \
+	  CTL_BIT(seconds) | CTL_BIT(reason) | CTL_CHANGE)                                         \
 	X("backend.undrain", WRITE, change, ctl_backend_undrain, CTL_BIT(spec),                    \
-	  CTL_BIT(author) | CTL_BIT(reason))                                                       \
+	  CTL_BIT(reason) | CTL_CHANGE)                                                            \
+	X("container.drain", WRITE, change, ctl_container_drain, CTL_BIT(name),                    \
+	  CTL_BIT(reason) | CTL_CHANGE)                                                            \
+	X("container.undrain", WRITE, change, ctl_container_undrain, CTL_BIT(name), CTL_CHANGE)    \
 	X("backend.probe", WRITE, async, ctl_backend_probe, 0, CTL_BIT(verb))                      \
 	X("drain.progress", READ, async, ctl_drain_progress, 0,                                    \
 	  CTL_BIT(edge_only) | CTL_BIT(spec) | CTL_BIT(name) | CTL_BIT(verb))                      \
 	X("node.show", READ, look, ctl_node_show, CTL_BIT(name), 0)                                \
 	X("node.drain", WRITE, change, ctl_node_drain, CTL_BIT(name),                              \
-	  CTL_BIT(edge_only) | CTL_BIT(backends_only) | CTL_BIT(seconds) | CTL_BIT(author) |       \
-		  CTL_BIT(reason))                                                                 \
+	  CTL_BIT(edge_only) | CTL_BIT(backends_only) | CTL_BIT(seconds) | CTL_BIT(reason) |       \
+		  CTL_CHANGE)                                                                      \
 	X("node.rm", WRITE, change, ctl_node_rm, CTL_BIT(name),                                    \
-	  CTL_BIT(verb) | CTL_BIT(author) | CTL_BIT(reason))                                       \
-	X("node.replace", WRITE, change, ctl_node_replace, 0, CTL_BIT(verb))                       \
-	X("node.restore", WRITE, change, ctl_node_restore, CTL_BIT(name), 0)                       \
-	X("node.undrain", WRITE, change, ctl_node_undrain, CTL_BIT(name), CTL_BIT(author))         \
+	  CTL_BIT(verb) | CTL_BIT(reason) | CTL_RECORDED)                                          \
+	X("node.replace", WRITE, change, ctl_node_replace, 0, CTL_BIT(verb) | CTL_RECORDED)        \
+	X("node.restore", WRITE, change, ctl_node_restore, CTL_BIT(name), CTL_RECORDED)            \
+	X("node.undrain", WRITE, change, ctl_node_undrain, CTL_BIT(name), CTL_CHANGE)              \
 	X("region.drain", WRITE, change, ctl_region_drain, CTL_BIT(name),                          \
-	  CTL_BIT(edge_only) | CTL_BIT(backends_only) | CTL_BIT(seconds) | CTL_BIT(author) |       \
-		  CTL_BIT(reason))                                                                 \
-	X("region.undrain", WRITE, change, ctl_region_undrain, CTL_BIT(name), CTL_BIT(author))     \
+	  CTL_BIT(edge_only) | CTL_BIT(backends_only) | CTL_BIT(seconds) | CTL_BIT(reason) |       \
+		  CTL_CHANGE)                                                                      \
+	X("region.undrain", WRITE, change, ctl_region_undrain, CTL_BIT(name), CTL_CHANGE)          \
 	X("filter.add", WRITE, change, ctl_filter_add, CTL_BIT(verb) | CTL_BIT(prefix),            \
-	  CTL_BIT(service) | CTL_BIT(author) | CTL_BIT(reason) | CTL_BIT(owner) |                  \
-		  CTL_BIT(lifetime))                                                               \
+	  CTL_BIT(service) | CTL_BIT(reason) | CTL_BIT(owner) | CTL_BIT(lifetime) | CTL_CHANGE)    \
 	X("filter.list", READ, look, ctl_filter_list, 0, CTL_BIT(service))                         \
 	X("filter.rm", WRITE, change, ctl_filter_rm, CTL_BIT(prefix),                              \
-	  CTL_BIT(service) | CTL_BIT(owner) | CTL_BIT(node))                                       \
+	  CTL_BIT(service) | CTL_BIT(owner) | CTL_BIT(node) | CTL_CHANGE)                          \
 	X("filter.flush", WRITE, change, ctl_filter_rm, CTL_BIT(owner),                            \
-	  CTL_BIT(service) | CTL_BIT(node))                                                        \
+	  CTL_BIT(service) | CTL_BIT(node) | CTL_CHANGE)                                           \
 	X("route.show", READ, look, ctl_route_show, CTL_BIT(service), 0)                           \
 	X("plan", READ, forked, ctl_plan, 0, CTL_BIT(kill) | CTL_BIT(load))                        \
 	X("stats", READ, look, ctl_stats, 0, CTL_BIT(service) | CTL_BIT(limit) | CTL_BIT(verb))    \

@@ -188,6 +188,7 @@ static void on_tick(uv_timer_t *t)
 	agent_drains_tick(a);
 	agent_leases_tick(a);
 	agent_slots_tick(a);
+	agent_history_tick(a);
 	if (agent_is_invalid(a, AGENT_ROUTES))
 		agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
 	if (agent_cut_off_update(a, &a->world->view))
@@ -221,6 +222,7 @@ static void on_health_timer(uv_timer_t *t)
 	agent_backend_orders(a);
 	agent_backends_follow_host(a);
 	agent_weight_orders(a);
+	agent_sequels_tick(a);
 	agent_blocks_tick(a);
 	agent_containers_tick(a);
 	if (agent_is_invalid(a, AGENT_OWNERS) && agent_is_synced(a))
@@ -263,6 +265,7 @@ static void free_all(struct agent *a)
 	void *arg = a->shell->close_arg;
 
 	agent_facts_free(a);
+	history_free(&a->ops->history);
 	agent_regions_free(a);
 	agent_segment_free(a);
 	agent_status_free(a);
@@ -337,6 +340,7 @@ int agent_open(uv_loop_t *uv, const struct agent_config *cfg, struct gossip_core
 		return err_set(e, -ENOMEM, "out of memory");
 	}
 	agent_timer_open(a, &a->schedule.timer);
+	agent_timer_open(a, &a->ops->merge_timer);
 	agent_timer_open(a, &a->shell->tick_timer);
 	agent_timer_open(a, &a->shell->health_timer);
 	uv_timer_start(&a->shell->health_timer, on_health_timer, SIGNAL_TICK_MS, SIGNAL_TICK_MS);
@@ -400,6 +404,7 @@ void agent_close(struct agent *a, void (*cb)(void *arg), void *arg)
 	agent_probing_close(a);
 	agent_link_close(a);
 	agent_timer_close(&a->schedule.timer);
+	agent_timer_close(&a->ops->merge_timer);
 	agent_timer_close(&a->shell->tick_timer);
 	check_pool_close(a->checks, agent_handle_closed, a);
 	agent_timer_close(&a->shell->health_timer);

@@ -27,7 +27,7 @@
 #include "edge/ipc/client.h"
 #include "edge/maps/hist.h"
 #include "edge/agent/base/event_log.h"
-#include "edge/model/declared.h"
+#include "edge/agent/changes.h"
 #include "edge/model/problem.h"
 #include "edge/plan/plan.h"
 #include "edge/prober/prober.h"
@@ -153,113 +153,6 @@ uint32_t agent_path_mtu(const struct agent *a, const struct ip_addr *mesh_addr);
 bool agent_is_site_only(const struct agent *a, const uint8_t mesh_addr[16]);
 void agent_close(struct agent *a, void (*cb)(void *arg), void *arg);
 
-/* ---- operator's verbs; each answers once through cb, with 0 or a negative errno and a sentence: with 0 too there may
- * be one ("accepted, not durable"). */
-typedef void (*agent_cb)(int status, const char *text, void *arg);
-void agent_service_add(struct agent *a, const struct model_service *s, agent_cb cb, void *arg);
-void agent_service_rm(struct agent *a, const char *name, agent_cb cb, void *arg);
-/* policy: "pps=1000" ..., model_policy_set(); all of them or none. */
-void agent_service_set(struct agent *a, const char *name, const char *const *policy, size_t count,
-		       agent_cb cb, void *arg);
-/* The next two refuse a change that moves a backend's port with -EXDEV, unless it is forced. */
-struct agent_service_edit {
-	const char *name;
-	int (*edit_cb)(const void *arg, struct model_service *s, struct err *e);
-	const void *arg;
-	bool is_forced;
-};
-void agent_service_edit(struct agent *a, const struct agent_service_edit *edit, agent_cb cb,
-			void *arg);
-struct agent_backend_edit { /* what is zero stays; only the weight can be set from another node */
-	const char *spec;
-	uint16_t weight;
-	const struct model_check *check;
-	bool is_portless, is_forced;
-	const char *watch;
-	bool sets_outbound, is_outbound;
-	int (*intake_cb)(const void *arg, struct model_intake *in, struct err *e); /* edits *in */
-	const void *intake_arg;
-	const char *proxy;
-	bool has_proxy_protocol; /* only with proxy */
-	bool is_root;		 /* the caller */
-};
-void agent_backend_edit(struct agent *a, const struct agent_backend_edit *edit, agent_cb cb,
-			void *arg);
-struct agent_publication { /* each of the two is added if it is new, and otherwise edited */
-	struct model_service service;
-	struct agent_service_edit service_edit;
-	struct model_backend backend;
-	struct agent_backend_edit backend_edit;
-};
-/* Returns the error that either change would get, and makes neither. */
-int agent_publication_check(struct agent *a, const struct agent_publication *p, struct err *e);
-/* Replaces the filter with the same key. Of f->lease, only the owner and the duration are read. */
-void agent_filter_add(struct agent *a, const struct model_filter *f, agent_cb cb, void *arg);
-struct agent_filter_choice {
-	const char *service;		/* "" = the list of every service, NULL = all lists */
-	const struct ip_prefix *prefix; /* NULL = all prefixes */
-	/* NULL = the filters without an owner or, if there is none, all others. */
-	const char *owner;
-	const char *node; /* of the owner; NULL = this node */
-};
-/* Without an owner, service and prefix are required. With one, it is no error if nothing matches. */
-void agent_filter_rm(struct agent *a, const struct agent_filter_choice *c, agent_cb cb, void *arg);
-void agent_backend_add(struct agent *a, const struct model_backend *b, agent_cb cb, void *arg);
-/* spec: "SERVICE/ADDR:PORT" of this node, or "NODE/SERVICE/ADDR:PORT" */
-void agent_backend_rm(struct agent *a, const char *spec, agent_cb cb, void *arg);
-struct agent_order {
-	const char *author, *reason; /* may be NULL */
-	uint64_t seconds;	     /* it stands, 0 = until taken back */
-	enum model_drain_part part;
-};
-void agent_backend_drain(struct agent *a, const char *spec, bool is_drained,
-			 const struct agent_order *order, agent_cb cb, void *arg);
-
-/* ---- ops/apply.c: many declared things at once, in place: all of them or none. Looked at first, then done in the same turn of the
- * loop, or forgotten. */
-#define AGENT_FILE_MAX 160
-enum agent_change_verb { AGENT_CHANGE_ADD, AGENT_CHANGE_SET, AGENT_CHANGE_RM };
-struct agent_change_one {
-	enum agent_change_verb verb;
-	const struct model_declared *is; /* NULL: it goes */
-	struct model_declared *was;	 /* NULL: it comes */
-	size_t want;			 /* is's index */
-	uint8_t *
-		was_value; /* the record of `was`, with its unknown fields: a rollback restores it */
-	size_t was_len;
-	struct err
-		warning; /* -EXDEV: a backend's port moves; -ENOENT: a dial's region is unknown */
-};
-struct agent_changes {
-	struct agent_change_one
-		*one; /* what comes and changes in the order of `want`, then what goes */
-	size_t count, room;
-	size_t fault_count; /* with any, nothing can be done */
-	const struct agent_apply *apply;
-};
-struct agent_apply {
-	/* Borrowed until all is over; no name twice. Portless backends get their names here. */
-	struct model_declared *want;
-	size_t count;
-	bool is_pruning; /* what is there and not wanted goes: of services, filters and this node's backends */
-	/* By index: the files of services.d that declare them, backends alone. is_pruning is about those of such files then. NULL:
-	 * an operator's word; what files declare stays theirs. */
-	const char *const *file;
-	const char *author; /* of filters */
-	/* What is wrong with the i-th, or, SIZE_MAX, with all of it. */
-	void (*fault_cb)(size_t i, const char *text, void *arg);
-	void *arg;
-	bool may_proxy; /* root asks, or nothing will change; services.d always may */
-};
-/* -ENOMEM. */
-int agent_changes_look(struct agent *a, const struct agent_apply *apply,
-		       struct agent_changes *ret_changes);
-/* No faults. Answers once, when all is stored. */
-void agent_changes_do(struct agent *a, struct agent_changes *c, agent_cb cb, void *arg);
-void agent_changes_free(struct agent_changes *c);
-/* What is wrong with such files, for status; "": nothing. */
-void agent_files_trouble(struct agent *a, const char *text);
-
 /* ---- the quarantine: records that are not applied */
 #define AGENT_KEY_TEXT (RECORD_KEY_MAX + 10) /* made printable */
 struct agent_quarantined {
@@ -333,17 +226,6 @@ int agent_capture_start(struct agent *a, const void *owner, const struct capture
 			struct err *e);
 int agent_capture_read(struct agent *a, const void *owner, capture_cb cb, void *arg, struct err *e);
 void agent_capture_stop(struct agent *a, const void *owner); /* harmless if it has none */
-
-/* Drains the backends of a node or region, its edges, or both. A drained edge forwards what still arrives. */
-enum agent_drain_scope { AGENT_DRAIN_NODE, AGENT_DRAIN_REGION };
-void agent_drain(struct agent *a, enum agent_drain_scope scope, const char *name, bool is_drained,
-		 const struct agent_order *order, agent_cb cb, void *arg);
-/* By name or hex id, of one that is dead or has left: nothing it ever wrote counts until it is restored. */
-void agent_node_rm(struct agent *a, const char *name, const struct agent_order *order, agent_cb cb,
-		   void *arg);
-/* Takes over the backends of the other node that has this node's name, and removes it. -EAGAIN: records are still arriving. */
-void agent_node_replace(struct agent *a, bool is_forced, agent_cb cb, void *arg);
-void agent_node_restore(struct agent *a, const char *name, agent_cb cb, void *arg);
 
 /* ---- looking: the view is valid until the loop runs on */
 #define AGENT_FILLS (DP_TABLES + 7)

@@ -185,7 +185,8 @@ int agent_load(struct agent *a, struct err *e)
 		goto out;
 	}
 	while (gossip_core_next_record(a->core, &cursor, &r))
-		(void)agent_record_apply(a, &r, NULL);
+		(void)agent_record_apply(
+			a, &r, r.kind == MODEL_KIND_HISTORY ? agent_history_record : NULL);
 	agent_log("info", "loaded", "records=%zu refused=%zu members=%zu backends=%zu resumed=%d",
 		  l.records, l.refused, gossip_core_member_count(a->core), a->backends->own_count,
 		  gossip_core_has_resumed(a->core));

@@ -85,18 +85,8 @@ static const agent_record_handler handlers[UINT8_MAX + 1] = {
 	[MODEL_KIND_FILTER] = on_fact,	     [RECORD_KIND_REMOVAL] = on_removal,
 	[REPORT_KIND] = on_report,	     [MODEL_KIND_SEGMENT] = on_segment,
 	[MODEL_KIND_CLAIM] = on_claim,	     [MODEL_KIND_WEIGHT] = on_weight,
-	[MODEL_KIND_LEASE] = on_fact,
+	[MODEL_KIND_LEASE] = on_fact,	     [MODEL_KIND_HISTORY] = agent_history_record,
 };
-
-/* A failure without an operator waiting shows in store_get_status(). */
-static void store_record(struct agent *a, const struct record *r)
-{
-	struct agent_op *op = agent_ops_claim(a, r);
-	int err = store_write_record(a->store, r, op ? agent_ops_stored : NULL, op);
-
-	if (err && op)
-		agent_ops_stored(err, op);
-}
 
 void agent_on_record(struct agent *a, const struct gossip_event *ev)
 {
@@ -107,11 +97,14 @@ void agent_on_record(struct agent *a, const struct gossip_event *ev)
 		agent_regions_changed(a);
 		if (node_id_cmp(&r.writer, &a->self))
 			a->record_ms = agent_now_ms(a);
+		/* A failure shows in store_get_status(). */
 		if (is_gone)
 			(void)store_delete_record(a->store, &r, NULL, NULL);
 		else
-			store_record(a, &r);
+			(void)store_write_record(a->store, &r, NULL, NULL);
 	}
+	if (agent_kind_merges(r.kind))
+		agent_merge_soon(a);
 	r.is_tombstone |= is_gone;
 	(void)agent_record_apply(a, &r, handlers[r.kind]);
 	if (!is_gone)

@@ -339,6 +339,7 @@ static void add_unpublished_problems(struct agent *a, struct problem_list *l)
 	agent_segment_problems(a, false, l);
 	agent_peer_conflicts(a, false, l);
 	agent_regions_problems(a, false, l);
+	agent_conflict_problems(a, l);
 	add_seed_problems(a, l);
 	add_reach_problems(a, l);
 }

@@ -24,7 +24,6 @@ struct container_entry {
 	uint16_t port;		/* 0 = it is portless */
 	struct model_port_map port_map;
 	struct model_backend settings; /* only those that labels can set */
-	bool is_outbound;	       /* ctl_containers_read() copies it from the settings */
 };
 
 enum container_outcome {

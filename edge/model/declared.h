@@ -10,11 +10,15 @@
 #include "edge/model/model.h"
 
 struct model_declared {
-	uint8_t kind; /* MODEL_KIND_SERVICE, _BACKEND or _FILTER */
+	uint8_t kind; /* of its record */
 	union {
 		struct model_service service;
 		struct model_backend backend;
 		struct model_filter filter;
+		/* Only the functions of edge/model/object.h take these. */
+		struct model_override override;
+		struct model_countdown countdown;
+		struct model_weight_order weight_order;
 	};
 };
 

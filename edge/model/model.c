@@ -82,7 +82,8 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 	model_pack_begin(&p, buf, cap,
 			 5u + has_key + 2u * has_endpoint + has_second + n->vips.is_told +
 				 (n->wg_name[0] != 0) + (n->setup[0] != 0) + (primaries > 0) +
-				 has_relay + (n->share.addr_count > 0) + n->knows_refining);
+				 has_relay + (n->share.addr_count > 0) + n->knows_refining +
+				 (n->capabilities != 0));
 	model_pack_key_text(&p, "n", n->name);
 	model_pack_key_text(&p, "r", n->region);
 	model_pack_key_addr(&p, "a", &n->mesh_addr);
@@ -97,6 +98,8 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 	model_pack_key_free_text(&p, "v", n->version, sizeof(n->version));
 	if (n->knows_refining)
 		model_pack_key_bool(&p, "rt", true);
+	if (n->capabilities)
+		model_pack_key_uint(&p, "c", n->capabilities);
 	if (has_second)
 		model_pack_key_addr(&p, "a2", &n->mesh_addr2);
 	if (has_key)
@@ -144,6 +147,7 @@ int model_node_decode(const uint8_t *buf, size_t len, struct model_node *ret_nod
 		MODEL_TEXT("wn", n.wg_name),
 		MODEL_FREE_TEXT("su", n.setup),
 		MODEL_FREE_TEXT("v", n.version),
+		MODEL_UINT("c", n.capabilities, UINT64_MAX),
 		MODEL_BOOL("rt", n.knows_refining),
 		MODEL_OTHER("vp", n.vips, model_prefixes_read),
 		MODEL_BYTES("rl", n.relay.b),
@@ -242,7 +246,8 @@ int model_service_encode(const struct model_service *s, uint8_t *buf, size_t cap
 	for (size_t i = 0; i < s->port_count; i++)
 		mapped += s->port[i].to != 0;
 	model_pack_begin(&p, buf, cap,
-			 5u + has_policy + (mapped > 0) + (s->edge_count > 0) + (s->dials[0] != 0));
+			 5u + has_policy + (mapped > 0) + (s->edge_count > 0) + (s->dials[0] != 0) +
+				 (s->revision != 0));
 	model_pack_key_text(&p, "n", s->name);
 	model_pack_key_array(&p, "v", s->vip_count);
 	for (size_t i = 0; i < s->vip_count; i++)
@@ -267,6 +272,8 @@ int model_service_encode(const struct model_service *s, uint8_t *buf, size_t cap
 		model_policy_pack(&p, &s->policy);
 	}
 	model_pack_key_uint(&p, "c", s->created);
+	if (s->revision)
+		model_pack_key_uint(&p, "r", s->revision);
 	return model_pack_end(&p);
 }
 
@@ -341,6 +348,7 @@ int model_service_decode(const uint8_t *buf, size_t len, struct model_service *r
 		MODEL_UINT("h", s.hash, DP_HASH_PACKET),
 		MODEL_OTHER("d", s, read_dials),
 		MODEL_OTHER("o", s.policy, model_policy_read),
+		MODEL_UINT("r", s.revision, UINT64_MAX),
 		MODEL_UINT("c", s.created, UINT64_MAX, MODEL_REQUIRED),
 		{0},
 	};

@@ -35,6 +35,7 @@ enum model_kind {
 	MODEL_KIND_COUNTDOWN = 70, /* shared; key as the override's */
 	MODEL_KIND_WEIGHT = 71,	   /* likewise */
 	MODEL_KIND_CLOCK = 73,	   /* shared; key: its id in hex */
+	MODEL_KIND_HISTORY = 74,   /* shared; a random key: edge/history/entry.h */
 	MODEL_KIND_LEASE = RECORD_KIND_SLOT,
 };
 
@@ -68,6 +69,9 @@ struct model_share { /* edge/model/share.h; unused entries are zero */
 	uint8_t addr_count, port_count;
 };
 
+/* The flags of the node record are used up. Readers ignore the capabilities that they do not know. */
+enum model_capability { MODEL_KNOWS_HISTORY = 1 /* and the policy protect */ };
+
 #define MODEL_PRIMARIES_MAX 8
 #define MODEL_SETUP_MAX 128
 struct model_node {
@@ -95,7 +99,8 @@ struct model_node {
 	bool knows_edges;  /* its version obeys model_service.edge and weight orders */
 	bool knows_blocks; /* it forwards replies to model_backend.block; never set by a summary */
 	bool knows_load; /* it obeys struct model_intake and the policies balance, overflow and dial */
-	bool knows_refining; /* it can compute maglev_refine(); never set by a summary */
+	uint64_t capabilities; /* enum model_capability; never set by a summary */
+	bool knows_refining;   /* it can compute maglev_refine(); never set by a summary */
 };
 
 struct model_port {
@@ -135,6 +140,7 @@ struct model_service {
 	char dials[MODEL_DIALS_TEXT_MAX]; /* the policy dial: edge/model/dial.h */
 	uint64_t
 		created; /* counter at creation: on a clash of (VIP, protocol, port) the lower (created, name) wins */
+	uint64_t revision; /* history_version() of its last recorded change; 0 = none */
 };
 /* The lowest port: a backend's port stands for it, others keep their distance. */
 uint16_t model_service_port_lo(const struct model_service *s);
@@ -346,6 +352,7 @@ struct model_countdown {
 struct model_weight_order {
 	uint32_t id, token;
 	uint16_t weight;
+	uint16_t seen_weight; /* that the ordering node knew; 0 = unknown */
 };
 
 struct model_seed {

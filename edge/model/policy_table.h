@@ -125,6 +125,9 @@
 	  "on a shared address, leave the ports on which the host listens to the host, or take them", FAILURES, \
 	  "Whether a port of a shared address on which the host listens stays with the host, or goes to the service. `service add --force` " \
 	  "sets `take`, which does not apply to edges that begin to share later.") \
+	X("protect", is_protected, POLICY_SWITCH("on"), "off", 0, 0, \
+	  "refuse changes that take the service off the air, unless they have --force", FAILURES, \
+	  "A change that would [take the service off the air](../how-to/pipelines.md) needs `--force`.") \
 	X("moves", is_moving, POLICY_SWITCH("on"), "off", IPPROTO_TCP, 0, \
 	  "has no effect on nodes of this version", FLOWS, \
 	  "No effect: TCP connections always survive a client's move to another region.") \

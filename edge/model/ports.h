@@ -53,5 +53,7 @@ int model_backend_addr_parse(const char *text, struct model_backend *b);
 /* The reverse; port 0 is left out. */
 const char *model_backend_addr_text(const struct ip_addr *addr, uint16_t port,
 				    char buf[IP_TEXT_MAX]);
+/* -EINVAL unless the service has a VIP and ports for the backend, and the relay's target has a port for each of them. */
+int model_backend_fits(const struct model_backend *b, const struct model_service *s, struct err *e);
 
 #endif

@@ -21,6 +21,9 @@
 	X(CLIENTS_UNSERVED, "clients_unserved", CRITICAL, WORKER, "", \
 	  "Every backend in use fails its clients on a port.", \
 	  "Repair a backend. `edgectl backend show {item}` shows the fault of one.") \
+	X(CHANGE_CONFLICT, "change_conflict", WARNING, NONE, "", \
+	  "A change was discarded, because it [conflicts](../how-to/history.md#resolve-a-conflict) with one that another node made at the same time.", \
+	  "See `edgectl history`. Repeat the discarded change, or accept the result with `edgectl resolve`.") \
 	X(SERVICE_FULL, "service_full", CRITICAL, WORKER, "", \
 	  "In the last 30 s, a client was refused because no backend had [room](../design/flows.md#connection-limits).", \
 	  "Add a backend, or raise `--max-conns` or the policy overflow.") \

@@ -54,6 +54,20 @@ bool gossip_core_get_record(const struct gossip_core *c, const struct node_id *i
 	return true;
 }
 
+bool gossip_core_get_latest(const struct gossip_core *c, uint8_t kind, const char *key,
+			    struct record *ret_record)
+{
+	const struct rec *r = table_find(c, &c->self->id, kind, (const uint8_t *)key,
+					 strnlen(key, RECORD_KEY_MAX + 1));
+
+	return r && rblob_read(r->blob, ret_record);
+}
+
+uint64_t gossip_core_next_counter(const struct gossip_core *c)
+{
+	return c->records->shared_top + 1;
+}
+
 struct rblob *gossip_core_hold_value(const struct gossip_core *c, const struct record *r)
 {
 	const struct rec *e = table_find(c, &r->writer, r->kind, r->key, r->key_len);

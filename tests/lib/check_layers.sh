@@ -5,7 +5,7 @@ set -u
 out=${OUT:-build/std}
 bad=0
 
-pure="gossip/base $(find gossip/core -type d) edge/base edge/model edge/route edge/plan edge/prober edge/verdict edge/forwarder/wanted"
+pure="gossip/base $(find gossip/core -type d) edge/base edge/model edge/history edge/route edge/plan edge/prober edge/verdict edge/forwarder/wanted"
 forbidden='uv_.*|bpf_.*|sqlite3_.*|clock_gettime|gettimeofday|time|rand|random|getrandom|randombytes.*|socket|send|sendto|sendmsg|sendmmsg|recv|recvfrom|recvmsg|recvmmsg|printf|fprintf|vfprintf|puts|syslog|open|fopen|nl_.*|snapshot_.*|module_log'
 # FILE:SYMBOL of what objects lack, by their names in libc.
 lacks() { nm -A -u "$@" | sed 's/^\([^:]*\): *U */\1:/; s/@.*//; s/:__/:/; s/_chk$//'; }
@@ -54,6 +54,7 @@ may store               'store/|gossip/base/'
 may edge/base           'edge/base/'
 may edge/os             'edge/(base|os)/|gossip/base/err\.h|gossip/os/file\.h'
 may edge/model          'edge/(base|model)/|gossip/base/|bpf/abi/dp_abi\.h'
+may edge/history        'edge/(base|model|history)/|gossip/base/'
 may edge/route          'edge/(base|model|route)/|gossip/(gossip\.h|base/)|bpf/abi/'
 may edge/plan           'edge/(base|model|route|plan)/|gossip/base/|bpf/abi/'
 may edge/prober         'edge/prober/|gossip/(gossip\.h|base/)|bpf/abi/dp_(transit_|xlat_)?abi'
@@ -74,13 +75,13 @@ may edge/health         'edge/(base|os|model|health)/|gossip/(base|os)/|bpf/abi/
 below='(agent|containers)\.h'
 for room in base journal view backends maps regions link segment compute ops flows quarantine problems; do
 	below+="|$room/"
-	may "edge/agent/$room" "edge/(base|os|model|route|plan|prober|verdict|ipc|maps|health)/|edge/agent/($below)|gossip/|bpf/abi/dp_flow_timeouts|bpf/abi/dp_hash|bpf/abi/dp_segment_abi"
+	may "edge/agent/$room" "edge/(base|os|model|history|route|plan|prober|verdict|ipc|maps|health)/|edge/agent/($below)|gossip/|bpf/abi/dp_flow_timeouts|bpf/abi/dp_hash|bpf/abi/dp_segment_abi"
 done
-may edge/agent          'edge/(base|os|model|route|plan|prober|verdict|ipc|maps|health|agent)/|gossip/|store/|bpf/abi/'
+may edge/agent          'edge/(base|os|model|history|route|plan|prober|verdict|ipc|maps|health|agent)/|gossip/|store/|bpf/abi/'
 may cmd/config          'cmd/config/|cmd/files/reader\.h|edge/(base|os|model|route|health|forwarder)/|edge/agent/agent\.h|gossip/(base|os|crypto)/'
 may cmd/forwarder       'cmd/config/|cmd/daemon/watchdog\.h|cmd/mesh/token\.h|edge/(base|ipc|forwarder)/|edge/health/host_addresses\.h'
 may cmd/daemon          'cmd/|edge/(base|model|health|agent)/|gossip/'
-may cmd/rpc             'cmd/rpc/|edge/(base|model|route|health)/|gossip/base/|bpf/abi/dp_abi'
+may cmd/rpc             'cmd/rpc/|edge/(base|model|history|route|health)/|gossip/base/|bpf/abi/dp_abi'
 may cmd/mesh            'cmd/mesh/|edge/(base|model|agent)/|gossip/|bpf/abi/dp_invite_abi'
 may cmd/control         'cmd/(control|rpc|mesh)/|edge/(base|model|route|plan|maps|health|agent)/|gossip/|store/|bpf/abi/'
 may cmd/files           'cmd/(rpc|files)/|edge/(base|model|route|health)/|gossip/base/|bpf/abi/dp_abi'

@@ -72,7 +72,7 @@ bool agent_record_key(const struct record *r, char key[MODEL_KEY_MAX])
 void agent_pump(struct agent *a)
 {
 	/* None yet: what the core queues leaves with the loop's first turn. */
-	if (a->loop)
+	if (a->loop && !a->is_writing)
 		gossip_loop_pump(a->loop);
 }
 

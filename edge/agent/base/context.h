@@ -37,8 +37,9 @@ struct agent {
 	struct reports *reports;
 	struct node_id self;
 	uint64_t opened_ms;
-	uint64_t record_ms;		/* when a record of another node was last stored */
-	bool is_ready;			/* the maps were written once */
+	uint64_t record_ms; /* when a record of another node was last stored */
+	bool is_writing;    /* a change set is half written, so agent_pump() does nothing */
+	bool is_ready;	    /* the maps were written once */
 	const struct route_view *known; /* of the current world, for names; NULL = none yet */
 
 	/* The parts. Only the folder's own header defines each struct. */

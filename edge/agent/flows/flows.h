@@ -58,7 +58,7 @@ int agent_drain_progress(struct agent *a, const struct agent_drain_request *requ
 /* agent_node_rm(), unless this node may be cut off or another node still hears that node. The order needs an author and a
  * reason. cb may run inside the call, and does not run if the call fails. */
 int agent_node_rm_checked(struct agent *a, const char *name, const struct agent_order *order,
-			  agent_cb cb, void *arg, struct err *e);
+			  const struct agent_request *q, struct err *e);
 
 /* ---- recent.c: the outcomes that workers have reported */
 #define AGENT_HISTORY_MINUTES 60

@@ -14,8 +14,7 @@ struct removal {
 	struct node_id node;
 	bool is_summary;
 	char id[AGENT_ID_TEXT], author[MODEL_NAME_MAX], reason[AGENT_TEXT_MAX];
-	agent_cb cb;
-	void *arg;
+	struct agent_request request;
 	size_t query_count;
 	struct survey_query query[];
 };
@@ -48,16 +47,16 @@ static void on_survey(void *arg)
 	struct err e = {0};
 
 	if (r->agent->is_closing)
-		r->cb(-ECANCELED, "this edged is stopping", r->arg);
+		agent_ops_refuse(&r->request, -ECANCELED, "this edged is stopping");
 	else if (judge_answers(r, &e))
-		r->cb(e.code, e.text, r->arg);
+		agent_ops_refuse(&r->request, e.code, "%s", e.text);
 	else
-		agent_node_rm(r->agent, r->id, &order, r->cb, r->arg);
+		agent_node_rm(r->agent, r->id, &order, &r->request);
 	free(r);
 }
 
 int agent_node_rm_checked(struct agent *a, const char *name, const struct agent_order *order,
-			  agent_cb cb, void *arg, struct err *e)
+			  const struct agent_request *q, struct err *e)
 {
 	struct survey_config cfg = {.timeout_ms = TIMEOUT_MS, .is_patient = true, .cb = on_survey};
 	struct gossip_member m;
@@ -71,7 +70,7 @@ int agent_node_rm_checked(struct agent *a, const char *name, const struct agent_
 	const struct route_node *target = agent_world_node(a->world, &m.id);
 
 	if (!target || m.is_removed || m.state != GOSSIP_DEAD) {
-		agent_node_rm(a, name, order, cb, arg);
+		agent_node_rm(a, name, order, q);
 		return 0;
 	}
 	struct removal *r = calloc(1, sizeof(*r) + v->node_count * sizeof(*r->query));
@@ -79,7 +78,7 @@ int agent_node_rm_checked(struct agent *a, const char *name, const struct agent_
 	if (!r)
 		return err_set(e, -ENOMEM, "out of memory");
 	*r = (struct removal){
-		.agent = a, .node = m.id, .is_summary = target->is_summary, .cb = cb, .arg = arg};
+		.agent = a, .node = m.id, .is_summary = target->is_summary, .request = *q};
 	agent_id_text(&m.id, r->id);
 	snprintf(r->author, sizeof(r->author), "%s", order->author);
 	snprintf(r->reason, sizeof(r->reason), "%s", order->reason);

@@ -125,9 +125,6 @@ void agent_room_problems(const struct agent *a, struct problem_list *l);
 /* -ENOSPC: the changes need more of a table than some node can hold. Their backends are on the node `owner`. */
 int agent_room_check(const struct agent *a, const struct node_id *owner,
 		     const struct plan_change *change, size_t count, struct err *e);
-int agent_room_for_service(const struct agent *a, const struct model_service *s, struct err *e);
-int agent_room_for_backend(const struct agent *a, const struct node_id *owner,
-			   const struct model_backend *b, struct err *e);
 
 /* ---- readiness.c */
 /* edgefwd has answered: the node's record says so, unless its maps have to stay empty for now. */

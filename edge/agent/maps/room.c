@@ -170,18 +170,3 @@ int agent_room_check(const struct agent *a, const struct node_id *owner,
 	}
 	return 0;
 }
-
-int agent_room_for_service(const struct agent *a, const struct model_service *s, struct err *e)
-{
-	const struct model_declared d = {.kind = MODEL_KIND_SERVICE, .service = *s};
-
-	return agent_room_check(a, &a->self, &(struct plan_change){.to = &d}, 1, e);
-}
-
-int agent_room_for_backend(const struct agent *a, const struct node_id *owner,
-			   const struct model_backend *b, struct err *e)
-{
-	const struct model_declared d = {.kind = MODEL_KIND_BACKEND, .backend = *b};
-
-	return agent_room_check(a, owner, &(struct plan_change){.to = &d}, 1, e);
-}

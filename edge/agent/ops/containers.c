@@ -4,8 +4,10 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "edge/agent/ops/ops.h"
+#include "edge/base/array.h"
 #include "edge/base/ephemeral_ports.h"
 #include "edge/base/log.h"
 #include "edge/health/own_sockets.h"
@@ -21,7 +23,19 @@ struct sync {
 	size_t kept_count;
 	bool is_wanted[DP_LOCAL_MAX]; /* by the slot of a backend's token */
 	size_t refused;
+	struct addition *added; /* the entries that need new backends */
+	size_t added_count, added_room;
+	const char *full_service; /* for which the tables have no room, or NULL */
+	struct err full;
 };
+
+struct addition {
+	const struct container_entry *entry;
+	struct model_declared backend[FAMILIES];
+	size_t count;
+};
+
+static const struct agent_request by_labels = {.is_automatic = true};
 
 static void refuse(struct sync *s, const struct container_entry *en, const char *why)
 {
@@ -53,7 +67,7 @@ static bool is_same_process(const struct own_backend *o, const struct model_back
 /* A container may need its own connections to become ready. It therefore gets its backends at once, which fail until then. */
 static bool is_early(const struct container_entry *en)
 {
-	return en->is_outbound && en->is_waiting && !en->container.is_stopping;
+	return en->settings.is_outbound && en->is_waiting && !en->container.is_stopping;
 }
 
 /* Gives a container with the host's network the host's address. Its labels must not publish another program's port. */
@@ -221,13 +235,11 @@ static void keep_weight(struct ops_state *ops, const struct model_backend *b)
 	memcpy(w->service, b->service, sizeof(w->service));
 }
 
-/* The tables lose the backends before their slots are freed, because packets come for as long as a table names them.
- * engine 0 stands for all engines. Returns false if a record could not be deleted. */
+/* engine 0 stands for all engines. Returns false if the backends could not be removed. */
 static bool remove_unwanted(struct agent *a, uint32_t engine, const bool is_wanted[DP_LOCAL_MAX])
 {
-	bool is_deleted[DP_LOCAL_MAX] = {0}, is_done = true;
-	size_t count = 0;
-	struct own_backend *o;
+	struct agent_changes c = {.agent = a, .request = &by_labels};
+	const struct own_backend *o;
 
 	TAILQ_FOREACH(o, &a->backends->own, link)
 	{
@@ -235,28 +247,12 @@ static bool remove_unwanted(struct agent *a, uint32_t engine, const bool is_want
 
 		if (!its || (engine && its != engine) || (is_wanted && is_wanted[slot]))
 			continue;
-		is_deleted[slot] = !agent_del(a, MODEL_KIND_BACKEND, o->key, true);
-		is_done &= is_deleted[slot];
-		count += is_deleted[slot];
-	}
-	if (!count)
-		return is_done;
-	agent_ops_refresh(a);
-	for (uint32_t slot = 0; slot < DP_LOCAL_MAX; slot++) {
-		char key[MODEL_KEY_MAX];
-
-		o = is_deleted[slot] ? agent_own_at(a, slot) : NULL;
-		if (!o)
-			continue;
 		agent_log("info", "container_removed", "container=\"%s\" backend=%s",
 			  o->model.container.name, o->key);
-		memcpy(key, o->key, sizeof(key));
 		keep_weight(a->ops, &o->model);
-		agent_own_remove(a, o);
-		(void)agent_backend_forget(a, key); /* a drain that stays is shown in status */
+		agent_change(&c, MODEL_KIND_BACKEND, o->key, NULL);
 	}
-	agent_pump(a);
-	return is_done;
+	return c.count ? !agent_commit(&c, "") : !c.fault_count;
 }
 
 /* ---- what is new */
@@ -269,57 +265,77 @@ static bool is_running(const char watch[MODEL_WATCH_MAX])
 	return !watch_complete(now, NULL) && !strcmp(now, watch);
 }
 
-/* The world does not have the backends that this report has added so far. */
-static int check_clashes(struct agent *a, const struct model_backend *b, struct err *e)
+static int refuse_held(const struct own_backend *o, struct err *e)
 {
-	const struct own_backend *o;
-	int err = 0;
-
-	if (!agent_backend_has_claim(b))
-		return 0;
-	TAILQ_FOREACH(o, &a->backends->own, link)
-	if (!err && !strcmp(o->model.service, b->service))
-		err = agent_backend_clash(a, b, &o->model, a->cfg.self.name, e);
-	return err ? err : agent_backend_clash_in_mesh(a, b, e);
+	return err_set(e, -EEXIST, "backend %.90s already exists, and comes from %s%s", o->key,
+		       o->model.container.engine ? "container " : "",
+		       o->model.container.engine ? o->model.container.name
+		       : o->model.is_from_file	 ? "a file in services.d"
+						 : "edgectl");
 }
 
-static int add_backend(struct agent *a, const struct model_backend *wanted,
-		       const struct model_service *service, struct err *e)
+static int plan_backend(const struct agent *a, struct addition *x, struct model_backend b,
+			struct err *e)
 {
-	struct own_backend *o = holder_of(a, wanted);
-	struct model_backend b = *wanted;
+	const struct own_backend *o = holder_of(a, &b);
 	const struct kept_weight *kept;
 	uint8_t buf[RECORD_VALUE_MAX];
-	int err;
 
 	if ((o && is_same_process(o, &b)) || !is_running(b.watch))
 		return 0;
 	if (o)
-		return err_set(e, -EEXIST, "backend %.90s already exists, and comes from %s%s",
-			       o->key, o->model.container.engine ? "container " : "",
-			       o->model.container.engine ? o->model.container.name
-			       : o->model.is_from_file	 ? "a file in services.d"
-							 : "edgectl");
+		return refuse_held(o, e);
 	kept = find_weight(a->ops, &b);
 	if (kept && kept->label_weight == b.weight)
 		agent_weight_set(&b, kept->weight);
 	if (model_backend_encode(&b, buf, sizeof(buf)) == -EMSGSIZE)
 		return err_set(e, -EMSGSIZE, "label edge.check: the check is too long");
-	if (agent_backend_check(a, &b, service, e) || check_clashes(a, &b, e) ||
-	    agent_backend_begin(a, &b, &o, e))
-		return e->code;
-	agent_health_update(o,
-			    uv_hrtime()); /* first, so that no edge uses an unhealthy container */
-	err = put_record(o);
-	if (err) {
-		(void)agent_backend_forget(a, o->key); /* it has no drain */
-		agent_own_remove(a, o);
-		return err_set(e, err, "its backend cannot be written: %s",
-			       agent_record_error(err));
-	}
-	agent_log("info", "container_added", "container=\"%s\" backend=%s", b.container.name,
-		  o->key);
+	x->backend[x->count++] = (struct model_declared){MODEL_KIND_BACKEND, .backend = b};
 	return 0;
+}
+
+static int commit_additions(struct agent *a, const struct addition *first, size_t count,
+			    struct err *e)
+{
+	struct agent_changes c = {.agent = a, .request = &by_labels};
+
+	agent_ops_refresh(a);
+	for (const struct addition *x = first; x < first + count; x++)
+		for (size_t i = 0; i < x->count; i++)
+			if (agent_change_put(&c, &x->backend[i])->was)
+				refuse_held(holder_of(a, &x->backend[i].backend), e);
+	if (!e->code && (agent_command_check(&c) || agent_changes_do(&c, "")))
+		*e = c.fault;
+	for (size_t i = 0; !e->code && i < c.count; i++)
+		agent_log("info", "container_added", "container=\"%s\" backend=%s",
+			  c.one[i].is->backend.container.name, c.one[i].key);
+	agent_changes_free(&c);
+	return e->code;
+}
+
+/* Each change set costs a computation of routes, so containers share one. A refused set is halved until its fault is found. */
+static void add_all(struct sync *s)
+{
+	for (size_t at = 0, count = s->added_count; at < s->added_count;) {
+		const struct container_entry *en = s->added[at].entry;
+		struct err e = {0};
+
+		count = MIN(count, s->added_count - at);
+		if (s->full_service && !strcmp(s->full_service, en->service)) {
+			refuse(s, en, s->full.text);
+			at++;
+		} else if (!commit_additions(s->a, s->added + at, count, &e)) {
+			at += count;
+			count *= 2;
+		} else if (count > 1) {
+			count /= 2;
+		} else {
+			s->full_service = e.code == -ENOSPC ? en->service : NULL;
+			s->full = e;
+			refuse(s, en, e.text);
+			at++;
+		}
+	}
 }
 
 /* The backend serves all the same, because the service may have lost the port while the container ran. */
@@ -347,7 +363,7 @@ static void add_entry(struct sync *s, const struct container_entry *en)
 {
 	const struct model_service *service = agent_service_find(s->a, en->service);
 	struct model_backend b[FAMILIES];
-	struct model_service copy;
+	struct addition x = {.entry = en};
 	struct err e = {0};
 	size_t count;
 
@@ -356,8 +372,7 @@ static void add_entry(struct sync *s, const struct container_entry *en)
 		refuse(s, en, e.text);
 		return;
 	}
-	copy = *service; /* publishing a health may replace facts */
-	count = backends_of(s, en, &copy, b, &e);
+	count = backends_of(s, en, service, b, &e);
 	if (e.code == -ECONNREFUSED && en->is_waiting)
 		return;
 	if (e.code == -ECONNREFUSED && count)
@@ -365,13 +380,17 @@ static void add_entry(struct sync *s, const struct container_entry *en)
 	if (!count && !e.code)
 		err_set(&e, -EINVAL,
 			"it does not listen on an IPv%d address, and service %s has only such VIPs",
-			model_service_has_family(&copy, 4) ? 4 : 6, en->service);
+			model_service_has_family(service, 4) ? 4 : 6, en->service);
 	for (size_t i = 0; i < count && (!en->is_waiting || is_early(en)); i++)
-		(void)add_backend(s->a, &b[i], &copy, &e); /* e keeps a failure */
+		(void)plan_backend(s->a, &x, b[i], &e); /* e keeps a failure */
+	if (x.count && !ARRAY_GROW(&s->added, s->added_count, &s->added_room))
+		err_set(&e, -ENOMEM, "out of memory");
+	else if (x.count)
+		s->added[s->added_count++] = x;
 	if (e.code)
 		refuse(s, en, e.text);
 	else
-		check_port_map(s, &b[0], &copy);
+		check_port_map(s, &b[0], service);
 }
 
 /* ---- reports */
@@ -391,6 +410,7 @@ static void apply_listing(struct sync *s, const struct container_report *report)
 		if (en->service[0])
 			add_entry(s, en);
 	}
+	add_all(s);
 	agent_ops_refresh(s->a); /* a drain takes effect now, not after the coalescing delay */
 }
 
@@ -414,6 +434,7 @@ int agent_containers_report(struct agent *a, const struct container_report *repo
 	else if (report->outcome == CONTAINER_LISTED)
 		apply_listing(&s, report);
 	free(s.kept);
+	free(s.added);
 	*ret_refused = s.refused;
 	return 0;
 }

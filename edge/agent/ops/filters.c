@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Lists, adds and removes filters. */
 #include <errno.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "edge/agent/ops/ops.h"
 
-#define TEXT_MAX (2 * AGENT_TEXT_MAX)
 #define WHOSE_MAX (MODEL_NAME_MAX + 16)
 
 size_t agent_filters_count(const struct agent *a, const char *service, uint8_t verb)
@@ -112,33 +110,24 @@ static const struct model_filter *denier(const struct effect *e)
 	return denies(e->common) ? e->common : denies(e->own) ? e->own : NULL;
 }
 
-__attribute__((format(printf, 2, 3))) static void say(char text[TEXT_MAX], const char *fmt, ...)
-{
-	size_t len = strlen(text);
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(text + len, TEXT_MAX - len, fmt, ap);
-	va_end(ap);
-}
-
 /* Names a filter, unless it is NULL, with all that `filter rm` needs. */
-static void say_filter(const struct agent *a, char text[TEXT_MAX], const char *lead,
+static void say_filter(const struct agent *a, char text[AGENT_ANSWER_MAX], const char *lead,
 		       const struct model_filter *f)
 {
 	char ip[IP_TEXT_MAX], who[WHOSE_MAX], node[MODEL_NAME_MAX];
 
 	if (!f)
 		return;
-	say(text, "%s the %sfilter on %s for %s", lead, f->lease.duration_ms ? "timed " : "",
-	    ip_prefix_text(&f->prefix, ip), whose(f->service, who));
+	agent_answer_add(text, "%s the %sfilter on %s for %s", lead,
+			 f->lease.duration_ms ? "timed " : "", ip_prefix_text(&f->prefix, ip),
+			 whose(f->service, who));
 	if (f->lease.owner[0])
-		say(text, " (owner %s on node %s)", f->lease.owner,
-		    agent_node_name(a, &f->lease.node, node));
+		agent_answer_add(text, " (owner %s on node %s)", f->lease.owner,
+				 agent_node_name(a, &f->lease.node, node));
 }
 
 static void say_added(const struct agent *a, const struct model_filter *f, const struct fact *was,
-		      char text[TEXT_MAX])
+		      char text[AGENT_ANSWER_MAX])
 {
 	const struct model_service *s = agent_service_find(a, f->service);
 	struct effect rest = {.service = f->service, .prefix = &f->prefix}, all;
@@ -151,35 +140,39 @@ static void say_added(const struct agent *a, const struct model_filter *f, const
 	effect_add(&all, f);
 	ip_prefix_text(&f->prefix, ip);
 	if (!denies(f) && denier(&all)) {
-		say(text, "added the filter, but %s", ip);
+		agent_answer_add(text, "added the filter, but %s", ip);
 		say_filter(a, text, " stays denied by", denier(&all));
 		return;
 	}
-	say(text, "%s is %s for %s", ip, denies(f) ? "denied" : "allowed", whose(f->service, who));
+	agent_answer_add(text, "%s is %s for %s", ip, denies(f) ? "denied" : "allowed",
+			 whose(f->service, who));
 	if (!denies(f) && !s)
-		say(text, " without closed=on");
+		agent_answer_add(text, " without closed=on");
 	if (f->lease.duration_ms && denies(f) != is_denied_anyway)
-		say(text, " until the filter expires");
+		agent_answer_add(text, " until the filter expires");
 	if (was && was->u->filter.verb != f->verb)
-		say(text, "; this replaces the opposite filter");
+		agent_answer_add(text, "; this replaces the opposite filter");
 	if (!denies(all.common))
 		say_filter(a, text, "; for an exception, see",
 			   all.partial[denies(f) ? DP_FILTER_ALLOW : DP_FILTER_DENY]);
 	if (denies(f))
 		say_filter(a, text, "; it is also denied by", denier(&rest));
 	else if (!is_closed && !is_denied_anyway)
-		say(text, "; other sources are admitted too, because only a service's own filters "
-			  "with closed=on make an allow list");
+		agent_answer_add(
+			text,
+			"; other sources are admitted too, because only a service's own filters "
+			"with closed=on make an allow list");
 }
 
-static void say_remaining(const struct agent *a, const struct effect *e, char text[TEXT_MAX])
+static void say_remaining(const struct agent *a, const struct effect *e,
+			  char text[AGENT_ANSWER_MAX])
 {
 	const struct model_service *s = agent_service_find(a, e->service);
 
 	if (denier(e)) {
 		say_filter(a, text, "; the prefix is denied by", denier(e));
 	} else if (s && s->policy.is_closed && !e->own) {
-		say(text, "; the prefix is denied by closed=on");
+		agent_answer_add(text, "; the prefix is denied by closed=on");
 	} else {
 		say_filter(a, text, "; the prefix is allowed by", e->own);
 		say_filter(a, text, "; this leaves a ban in force:", e->partial[DP_FILTER_DENY]);
@@ -191,8 +184,7 @@ static void say_remaining(const struct agent *a, const struct effect *e, char te
 
 /* ---- changes */
 
-/* The filter in force that `m` replaces, or NULL. */
-static const struct fact *find_replaced(const struct agent *a, const struct model_filter *m)
+const struct fact *agent_filter_find(const struct agent *a, const struct model_filter *m)
 {
 	for (const struct fact *f = a->view->facts; f; f = f->hh.next)
 		if (agent_fact_is_filter(f) && is_in(&f->u->filter, m->service, &m->prefix) &&
@@ -202,11 +194,11 @@ static const struct fact *find_replaced(const struct agent *a, const struct mode
 	return NULL;
 }
 
-void agent_filter_add(struct agent *a, const struct model_filter *f, agent_cb cb, void *arg)
+void agent_filter_add(struct agent *a, const struct model_filter *f, const struct agent_request *q)
 {
-	char key[MODEL_KEY_MAX], text[TEXT_MAX] = "";
-	uint8_t buf[RECORD_VALUE_MAX],
-		kind = model_filter_is_lease(f) ? MODEL_KIND_LEASE : MODEL_KIND_FILTER;
+	struct agent_changes c = {.agent = a, .request = q, .is_ban = f->lease.owner[0]};
+	uint8_t kind = model_filter_is_lease(f) ? MODEL_KIND_LEASE : MODEL_KIND_FILTER;
+	char text[AGENT_ANSWER_MAX] = "";
 	struct model_filter m = *f;
 	const char *old_edge = NULL;
 	const struct fact *was;
@@ -214,8 +206,8 @@ void agent_filter_add(struct agent *a, const struct model_filter *f, agent_cb cb
 
 	agent_pump(a);
 	if (f->service[0] && !agent_service_find(a, f->service)) {
-		agent_ops_refuse(cb, arg, -ENOENT,
-				 "there is no service %s; see edgectl service list", f->service);
+		agent_ops_refuse(q, -ENOENT, "there is no service %s; see edgectl service list",
+				 f->service);
 		return;
 	}
 	if (model_filter_is_lease(f)) {
@@ -223,26 +215,20 @@ void agent_filter_add(struct agent *a, const struct model_filter *f, agent_cb cb
 		err = agent_lease_begin(a, &m.lease);
 	}
 	if (err) {
-		agent_ops_refuse(cb, arg, err, "cannot add the filter: %s",
-				 agent_record_error(err));
+		agent_ops_refuse(q, err, "cannot add the filter: %s", agent_record_error(err));
 		return;
 	}
-	was = find_replaced(a, &m);
+	was = agent_filter_find(a, &m);
 	if (model_filter_is_lease(f))
-		m.lease.slot = was ? was->u->filter.lease.slot : agent_slot_choose(a);
-	model_filter_key(&m, key);
-	if (!was && agent_filters_count(a, NULL, 0) >= DP_FILTER_MAX) {
-		agent_ops_refuse(cb, arg, -ENOSPC,
-				 "the limit of %u filters is reached; remove one first",
-				 DP_FILTER_MAX);
-		return;
-	}
+		m.lease.slot = was ? was->u->filter.lease.slot : agent_slot_choose(a, 0);
 	say_added(a, f, was, text);
 	if (old_edge)
-		say(text, "; the filter has no effect at an edge of an older release, such as %s",
-		    old_edge);
-	(void)agent_ops_commit(a, kind, key, buf, model_filter_encode(&m, buf, sizeof(buf)), text,
-			       cb, arg);
+		agent_answer_add(
+			text,
+			"; the filter has no effect at an edge of an older release, such as %s",
+			old_edge);
+	agent_change_put(&c, &(struct model_declared){kind, .filter = m});
+	agent_commit(&c, text);
 }
 
 static bool is_of_owner(const struct agent *a, const struct model_lease *l,
@@ -257,7 +243,6 @@ static bool is_of_owner(const struct agent *a, const struct model_lease *l,
 			: !node_id_cmp(&l->node, &a->self));
 }
 
-/* Lists the chosen facts. An ordinary filter comes first, because only its deletion can be refused for lack of tombstones. */
 static size_t choose(const struct agent *a, const struct agent_filter_choice *c, bool is_any_owner,
 		     const struct fact **chosen)
 {
@@ -269,41 +254,19 @@ static size_t choose(const struct agent *a, const struct agent_filter_choice *c,
 		if (!is_any_owner && !is_of_owner(a, &f->u->filter.lease, c))
 			continue;
 		chosen[count++] = f;
-		if (f->blob->id.kind == MODEL_KIND_FILTER) {
-			chosen[count - 1] = chosen[0];
-			chosen[0] = f;
-		}
 	}
 	return count;
 }
 
-/* The store keeps the order of writes, so the answer waits only for the last one. */
-static void remove_all(struct agent *a, const struct fact **chosen, size_t count, const char *text,
-		       agent_cb cb, void *arg)
+static void remove_all(struct agent_changes *c, const struct fact **chosen, size_t count,
+		       const char *text)
 {
-	int err = agent_may_lease(a, &a->self) ? 0 : -EPERM;
-
-	for (size_t i = 0; i < count && !err; i++) {
-		const struct record_id *id = &chosen[i]->blob->id;
-		struct model_filter f = chosen[i]->u->filter;
-		bool can_delete = id->kind == MODEL_KIND_FILTER;
-		uint8_t buf[RECORD_VALUE_MAX], kind = id->kind;
-		char key[MODEL_KEY_MAX];
-		int len;
-
-		f.lease.is_lifted = true;
-		len = model_filter_encode(&f, buf, sizeof(buf));
-		snprintf(key, sizeof(key), "%s", id->key);
-		if (i + 1 == count)
-			(void)agent_ops_commit(a, kind, key, can_delete ? NULL : buf, len, text, cb,
-					       arg);
-		else
-			err = can_delete ? agent_del(a, kind, key, true)
-					 : agent_put(a, kind, key, buf, len, true);
-	}
-	if (err)
-		agent_ops_refuse(cb, arg, err, "cannot remove the filters: %s",
-				 agent_ops_del_error(err));
+	if (!agent_may_lease(c->agent, &c->agent->self))
+		agent_changes_fault(c, SIZE_MAX, -EPERM, "cannot remove the filters: %s",
+				    agent_record_error(-EPERM));
+	for (size_t i = 0; i < count; i++)
+		agent_change(c, chosen[i]->blob->id.kind, chosen[i]->blob->id.key, NULL);
+	agent_commit(c, text);
 }
 
 /* A service arrives together with its filters. */
@@ -312,9 +275,10 @@ static bool may_lack_filters(const struct agent *a, const char *service)
 	return gossip_core_is_recalling(a->core) && !(service && agent_service_find(a, service));
 }
 
-void agent_filter_rm(struct agent *a, const struct agent_filter_choice *c, agent_cb cb, void *arg)
+void agent_filter_rm(struct agent *a, const struct agent_filter_choice *c,
+		     const struct agent_request *q)
 {
-	char ip[IP_TEXT_MAX], text[TEXT_MAX] = "", who[WHOSE_MAX];
+	char ip[IP_TEXT_MAX], text[AGENT_ANSWER_MAX] = "", who[WHOSE_MAX];
 	const struct fact **chosen;
 	struct effect e = {.service = c->service, .prefix = c->prefix};
 	size_t count;
@@ -322,36 +286,37 @@ void agent_filter_rm(struct agent *a, const struct agent_filter_choice *c, agent
 	agent_pump(a);
 	chosen = calloc(HASH_COUNT(a->view->facts) + 1, sizeof(struct fact *));
 	if (!chosen) {
-		agent_ops_refuse(cb, arg, -ENOMEM, "out of memory");
+		agent_ops_refuse(q, -ENOMEM, "out of memory");
 		return;
 	}
 	count = choose(a, c, false, chosen);
 	if (!count && !c->owner)
 		count = choose(a, c, true, chosen);
 	if (!count && c->owner)
-		say(text, "nothing to change: owner %s has no such filter on node %s", c->owner,
-		    c->node ? c->node : a->cfg.self.name);
+		agent_answer_add(text, "nothing to change: owner %s has no such filter on node %s",
+				 c->owner, c->node ? c->node : a->cfg.self.name);
 	else if (!count)
-		say(text, "there is no filter");
+		agent_answer_add(text, "there is no filter");
 	else if (count == 1 && c->prefix)
-		say(text, "removed the filter");
+		agent_answer_add(text, "removed the filter");
 	else
-		say(text, "removed %zu filter%s", count, count == 1 ? "" : "s");
+		agent_answer_add(text, "removed %zu filter%s", count, count == 1 ? "" : "s");
 	if (c->prefix) {
 		if (count || !c->owner)
-			say(text, " on %s for %s", ip_prefix_text(c->prefix, ip),
-			    whose(c->service, who));
+			agent_answer_add(text, " on %s for %s", ip_prefix_text(c->prefix, ip),
+					 whose(c->service, who));
 		effect_add_rest(a, &e, chosen, count);
 		say_remaining(a, &e, text);
 	}
 	if (count)
-		remove_all(a, chosen, count, text, cb, arg);
+		remove_all(&(struct agent_changes){.agent = a, .request = q, .is_ban = c->owner},
+			   chosen, count, text);
 	else if (may_lack_filters(a, c->service))
-		cb(-EAGAIN,
-		   "this node has lost its database and has not received its filters from the "
-		   "other nodes yet; try again later",
-		   arg);
+		agent_ops_refuse(
+			q, -EAGAIN,
+			"this node has lost its database and has not received its filters from the "
+			"other nodes yet; try again later");
 	else
-		cb(c->owner ? 0 : -ENOENT, text, arg);
+		agent_ops_refuse(q, c->owner ? 0 : -ENOENT, "%s", text);
 	free(chosen);
 }

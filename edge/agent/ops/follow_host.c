@@ -15,8 +15,9 @@ static void on_step(int status, const char *text, void *arg)
 		agent_log("warn", "backend_moved", "error=\"%s\"", text);
 }
 
-static void copy_drain(struct agent *a, const struct own_backend *old, const char *key)
+static void copy_drain(struct agent_changes *c, const struct own_backend *old, const char *key)
 {
+	struct agent *a = c->agent;
 	char order_key[AGENT_ORDER_KEY_MAX];
 	struct model_override was = {0};
 	struct agent_order order = {.author = was.author, .reason = was.reason};
@@ -29,8 +30,9 @@ static void copy_drain(struct agent *a, const struct own_backend *old, const cha
 		if (was.expires_unix_s)
 			order.seconds = (uint32_t)(agent_drain_left_ms(a, f) / 1000 + 1);
 	}
-	if (was.is_drained || old->model.is_draining)
-		agent_backend_drain(a, key, true, &order, on_step, NULL);
+	agent_order_key(a->cfg.self.name, key, order_key);
+	if (was.is_drained && agent_may_lease(a, &a->self))
+		agent_change_drain(c, order_key, &order);
 }
 
 /* The lost address may go to another machine, which must not get the relay's clients. */
@@ -67,28 +69,34 @@ static void follow_main_address(struct agent *a, bool is_v6)
 /* Returns true if the list of backends may have changed. */
 static bool move(struct agent *a, const struct own_backend *old)
 {
+	static const struct agent_request q = {
+		.cb = on_step, .is_root = true, .is_automatic = true};
 	const struct model_service *s = agent_service_find(a, old->model.service);
-	char from[MODEL_KEY_MAX], to[MODEL_KEY_MAX];
-	struct model_backend b = old->model;
-	struct err e;
+	struct model_declared d = {.kind = MODEL_KIND_BACKEND, .backend = old->model};
+	char from[MODEL_KEY_MAX], to[MODEL_KEY_MAX], order_key[AGENT_ORDER_KEY_MAX];
+	struct agent_changes c = {.agent = a, .request = &q};
+	struct model_backend *b = &d.backend;
+	const union fact_value *drain;
+	struct deliver_way way;
 
-	if (!s || !host_main_address(&a->view->host, ip_is_v4(&b.addr), &b.addr) ||
-	    ip_equal(&b.addr, &old->model.addr) || agent_backend_check(a, &b, s, &e))
+	if (!s || !host_main_address(&a->view->host, ip_is_v4(&b->addr), &b->addr) ||
+	    ip_equal(&b->addr, &old->model.addr) || deliver_find(&b->addr, NULL, 0, &way, NULL))
 		return false;
-	move_targets(a, &old->model.addr, &b.addr); /* for a change while edged was stopped */
-	agent_backend_name(a, &b, s);
-	memcpy(from, old->key, sizeof(from));
-	(void)model_backend_key(&b, to); /* it has passed the check */
-	if (!agent_own_find(a, to))
-		agent_backend_add(a, &b, on_step, NULL);
-	old = agent_own_find(a, from);
-	if (old && agent_own_find(a, to)) {
-		agent_log("info", "backend_moved", "from=%s to=%s", from, to);
-		copy_drain(a, old, to);
-		agent_backend_rm(a, from, on_step, NULL);
-	}
-	if (agent_own_find(a, from))
+	agent_backend_name(a, b, s);
+	move_targets(a, &old->model.addr, &b->addr); /* for a change while edged was stopped */
+	agent_ops_refresh(a);
+	snprintf(from, sizeof(from), "%s", old->key);
+	agent_order_key(a->cfg.self.name, from, order_key);
+	drain = agent_fact_find(a, NULL, MODEL_KIND_OVERRIDE, order_key);
+	b->is_draining |= drain && !drain->override.expires_unix_s;
+	if (!agent_own_find(a, model_object_key(&d, to)))
+		agent_change_put(&c, &d);
+	copy_drain(&c, old, to);
+	agent_change(&c, d.kind, from, NULL);
+	if (agent_commit(&c, ""))
 		a->ops->follow_after_ms = agent_now_ms(a) + RETRY_MS;
+	else
+		agent_log("info", "backend_moved", "from=%s to=%s", from, to);
 	return true;
 }
 

@@ -86,11 +86,11 @@ int agent_find_removable(const struct agent *a, const char *name, struct gossip_
 }
 
 /* Orders go by names: the next machine of that name has nothing to do with them. */
-static void forget_orders(struct agent *a, const struct gossip_member *gone, const void *arg)
+static void forget_orders(struct agent_changes *c, const struct gossip_member *gone)
 {
+	const struct agent *a = c->agent;
 	char node[MODEL_NAME_MAX + 8], backend[MODEL_NAME_MAX + 12];
 	struct gossip_member m;
-	int err = 0;
 
 	for (size_t i = 0; i < gossip_core_member_count(a->core); i++) {
 		gossip_core_member_at(a->core, i, &m);
@@ -100,33 +100,34 @@ static void forget_orders(struct agent *a, const struct gossip_member *gone, con
 	}
 	snprintf(node, sizeof(node), "node/%s", gone->name);
 	snprintf(backend, sizeof(backend), "backend/%s/", gone->name);
-	for (const struct fact *f = a->view->facts; f && (!err || err == -ENOENT); f = f->hh.next)
+	for (const struct fact *f = a->view->facts; f; f = f->hh.next)
 		if ((f->blob->id.kind == MODEL_KIND_OVERRIDE ||
 		     f->blob->id.kind == MODEL_KIND_WEIGHT) &&
 		    (!strcmp(f->blob->id.key, node) ||
 		     !strncmp(f->blob->id.key, backend, strlen(backend))))
-			err = agent_del(a, f->blob->id.kind, f->blob->id.key, true);
-	if (err && err != -ENOENT)
-		agent_ops_note(a, arg, "its drains could not be cleared", err);
-	agent_pump(a);
+			agent_change(c, f->blob->id.kind, f->blob->id.key, NULL)->if_failed =
+				"its drains could not be cleared";
 }
 
-void agent_node_rm(struct agent *a, const char *name, const struct agent_order *order, agent_cb cb,
-		   void *arg)
+void agent_node_rm(struct agent *a, const char *name, const struct agent_order *order,
+		   const struct agent_request *q)
 {
 	char key[AGENT_ID_TEXT], text[AGENT_TEXT_MAX];
 	uint8_t buf[RECORD_VALUE_MAX];
+	struct agent_changes c = {.agent = a, .request = q};
+	struct agent_change_one *one;
 	struct model_removal removal;
 	struct gossip_member m;
 	struct err e = {0};
 	int len;
 
+	agent_ops_refresh(a);
 	if (agent_find_removable(a, name, &m, &e)) {
-		agent_ops_refuse(cb, arg, e.code, "%s", e.text);
+		agent_ops_refuse(q, e.code, "%s", e.text);
 		return;
 	}
 	if (m.is_removed) {
-		agent_ops_refuse(cb, arg, 0, "node %s: nothing to change", m.name);
+		agent_ops_refuse(q, 0, "node %s: nothing to change", m.name);
 		return;
 	}
 	agent_id_text(&m.id, key);
@@ -134,28 +135,37 @@ void agent_node_rm(struct agent *a, const char *name, const struct agent_order *
 		 m.name);
 	removal = agent_peers_removal(a, &m.id);
 	len = model_removal_encode(&removal, order->author, order->reason, buf, sizeof(buf));
-	if (!agent_ops_commit(a, RECORD_KIND_REMOVAL, key, buf, len, text, cb, arg))
-		forget_orders(a, &m, arg);
+	if (len < 0)
+		agent_changes_fault(&c, SIZE_MAX, len, "the reason is too long");
+	one = agent_change(&c, RECORD_KIND_REMOVAL, key,
+			   &(struct model_declared){.kind = RECORD_KIND_REMOVAL});
+	one->original = (struct model_bytes){buf, (size_t)len};
+	one->name = m.name;
+	forget_orders(&c, &m);
+	agent_commit(&c, text);
 }
 
-void agent_node_restore(struct agent *a, const char *name, agent_cb cb, void *arg)
+void agent_node_restore(struct agent *a, const char *name, const struct agent_request *q)
 {
 	char key[AGENT_ID_TEXT], text[AGENT_TEXT_MAX];
 	struct gossip_member m;
 	struct err e = {0};
+	struct agent_changes c = {.agent = a, .request = q};
 
+	agent_ops_refresh(a);
 	if (find_member(a, name, true, &m, &e)) {
-		agent_ops_refuse(cb, arg, e.code, "%s", e.text);
+		agent_ops_refuse(q, e.code, "%s", e.text);
 		return;
 	}
 	if (!m.is_removed) {
-		agent_ops_refuse(cb, arg, 0, "node %s: nothing to change", m.name);
+		agent_ops_refuse(q, 0, "node %s: nothing to change", m.name);
 		return;
 	}
 	agent_id_text(&m.id, key);
 	snprintf(text, sizeof(text), "node %s restored; its backends return when it reconnects",
 		 m.name);
-	(void)agent_ops_commit(a, RECORD_KIND_REMOVAL, key, NULL, 0, text, cb, arg);
+	agent_change(&c, RECORD_KIND_REMOVAL, key, NULL)->name = m.name;
+	agent_commit(&c, text);
 }
 
 /* ---- taking another node's place */
@@ -203,7 +213,7 @@ static int find_predecessor(const struct agent *a, const struct route_node **ret
 	return 0;
 }
 
-void agent_node_replace(struct agent *a, bool is_forced, agent_cb cb, void *arg)
+void agent_node_replace(struct agent *a, bool is_forced, const struct agent_request *q)
 {
 	const struct agent_order order = {.author = "mesh join", .reason = "replaced"};
 	const struct route_node *old;
@@ -218,12 +228,12 @@ void agent_node_replace(struct agent *a, bool is_forced, agent_cb cb, void *arg)
 	if (find_predecessor(a, &old, &e) || !old ||
 	    (!is_forced &&
 	     route_may_remove(v, (struct route_removal){old->id, .is_by_successor = true}, &e))) {
-		agent_ops_refuse(cb, arg, e.code, "%s", e.code ? e.text : "nothing to change");
+		agent_ops_refuse(q, e.code, "%s", e.code ? e.text : "nothing to change");
 		return;
 	}
 	list = calloc(v->backend_count + 1, sizeof(*list));
 	if (!list) {
-		agent_ops_refuse(cb, arg, -ENOMEM, "out of memory");
+		agent_ops_refuse(q, -ENOMEM, "out of memory");
 		return;
 	}
 	/* Labelled containers declare their backends again. */
@@ -232,13 +242,15 @@ void agent_node_replace(struct agent *a, bool is_forced, agent_cb cb, void *arg)
 			list[count++] = inherit(a, &old->node, route_backend_model(b));
 	/* The removal comes first, because it frees the QUIC ids. */
 	agent_id_text(&old->id, id);
-	agent_node_rm(a, id, &order, cb, arg);
+	agent_node_rm(a, id, &order, q);
 	for (size_t i = 0; i < count; i++)
 		if (list[i].proxy[0])
 			agent_log("warn", "backend_not_inherited",
 				  "why=\"root must add the proxy %s of service %s again\"",
 				  list[i].proxy, list[i].service);
 		else
-			agent_backend_add(a, &list[i], on_inherited, NULL);
+			agent_backend_add(
+				a, &list[i],
+				&(struct agent_request){.cb = on_inherited, .is_automatic = true});
 	free(list);
 }

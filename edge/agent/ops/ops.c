@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* From an operator's word to the answer: into the core, to the store, out to the mesh. */
+/* Answers a request when the store has all its records. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,38 +7,81 @@
 #include "edge/agent/ops/ops.h"
 #include "edge/base/log.h"
 
-static void answer(struct agent_op *op, int status)
-{
-	struct agent *a = op->agent;
+struct agent_op {
+	struct agent *agent; /* NULL: it was cancelled, and only waits to be freed */
+	agent_cb cb;
+	void *arg;
+	size_t waits; /* for the store, and for agent_op_end() */
+	int status, store_err;
+	char text[AGENT_ANSWER_MAX];
+	TAILQ_ENTRY(agent_op) link;
+};
 
-	if (a) {
-		TAILQ_REMOVE(&a->ops->pending, op, link);
-		op->cb(status, op->text, op->arg);
-	}
-	free(op);
-}
-
-void agent_ops_stored(int status, void *arg)
+static void end_wait(int store_err, void *arg)
 {
 	struct agent_op *op = arg;
 	struct agent *a = op->agent;
 
-	if (a && status) {
-		agent_log("error", "not_durable", "error=\"%s\"", strerror(-status));
+	op->store_err = op->store_err ?: store_err;
+	if (--op->waits)
+		return;
+	if (a && op->store_err && !op->status) {
+		agent_log("error", "not_durable", "error=\"%s\"", strerror(-op->store_err));
 		snprintf(op->text, sizeof(op->text),
 			 "accepted, not durable: this node could not save the change to disk: %s",
-			 strerror(-status));
+			 strerror(-op->store_err));
 	}
-	if (a)
+	if (a) {
+		TAILQ_REMOVE(&a->ops->pending, op, link);
 		agent_pump(a);
-	answer(op, 0);
+		if (op->cb)
+			op->cb(op->status, op->text, op->arg);
+	}
+	free(op);
+}
+
+int agent_op_begin(struct agent *a, const struct agent_request *q)
+{
+	struct agent_op *op = malloc(sizeof(*op));
+
+	if (!op)
+		return -ENOMEM;
+	*op = (struct agent_op){.agent = a, .cb = q->cb, .arg = q->arg, .waits = 1};
+	TAILQ_INSERT_TAIL(&a->ops->pending, op, link);
+	store_group_begin(a->store);
+	a->is_writing = true;
+	return 0;
+}
+
+/* The records are in one transaction, so the answer waits for only one of them. */
+void agent_op_store(struct agent *a, uint8_t kind, const char *key)
+{
+	struct agent_op *op = TAILQ_LAST(&a->ops->pending, agent_ops);
+	bool is_awaited = op->cb && op->waits == 1;
+	struct record r;
+	int err = gossip_core_get_latest(a->core, kind, key, &r)
+			  ? store_write_record(a->store, &r, is_awaited ? end_wait : NULL, op)
+			  : -EIO;
+
+	op->waits += is_awaited && !err;
+	op->store_err = op->store_err ?: err;
+}
+
+void agent_op_end(struct agent *a, int status, const char *text)
+{
+	struct agent_op *op = TAILQ_LAST(&a->ops->pending, agent_ops);
+
+	op->status = status;
+	snprintf(op->text, sizeof(op->text), "%s", text);
+	store_group_end(a->store);
+	end_wait(0, op);
 }
 
 void agent_ops_cancel(struct agent *a)
 {
 	struct agent_op *op;
 
-	/* The store still holds them: agent_ops_stored() frees. */
+	/* The store still holds them, and end_wait() frees them. */
 	while ((op = TAILQ_FIRST(&a->ops->pending))) {
 		TAILQ_REMOVE(&a->ops->pending, op, link);
 		op->agent = NULL;
@@ -47,34 +90,26 @@ void agent_ops_cancel(struct agent *a)
 	}
 }
 
-void agent_ops_refuse(agent_cb cb, void *arg, int err, const char *fmt, ...)
+void agent_ops_refuse(const struct agent_request *q, int err, const char *fmt, ...)
 {
-	char text[AGENT_TEXT_MAX];
+	char text[AGENT_ANSWER_MAX];
 	va_list ap;
 
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
-	cb(err, text, arg);
+	if (q->cb)
+		q->cb(err, text, q->arg);
 }
 
-/* The event of a delete that waits for its record (tombstones can't be looked up). Another node's record may have the
- * same key. */
-struct agent_op *agent_ops_claim(struct agent *a, const struct record *r)
+void agent_answer_add(char text[AGENT_ANSWER_MAX], const char *fmt, ...)
 {
-	struct agent_op *op;
+	size_t len = strlen(text);
+	va_list ap;
 
-	if (!r->is_tombstone || !a->ops->unstored_count ||
-	    (record_scope_of(r->kind) != RECORD_SHARED && node_id_cmp(&r->writer, &a->self)))
-		return NULL;
-	TAILQ_FOREACH_REVERSE(op, &a->ops->pending, agent_ops, link)
-	if (op->is_unstored && op->kind == r->kind && strlen(op->key) == r->key_len &&
-	    !memcmp(op->key, r->key, r->key_len)) {
-		op->is_unstored = false;
-		a->ops->unstored_count--;
-		return op;
-	}
-	return NULL;
+	va_start(ap, fmt);
+	vsnprintf(text + len, AGENT_ANSWER_MAX - len, fmt, ap);
+	va_end(ap);
 }
 
 const char *agent_ops_del_error(int err)
@@ -83,60 +118,6 @@ const char *agent_ops_del_error(int err)
 		return "too many deletions have not yet been confirmed by every node; see edgectl "
 		       "status";
 	return agent_record_error(err);
-}
-
-void agent_ops_note(struct agent *a, const void *arg, const char *what, int err)
-{
-	struct agent_op *op;
-	size_t len;
-
-	TAILQ_FOREACH_REVERSE(op, &a->ops->pending, agent_ops, link)
-	if (op->arg == arg)
-		break;
-	if (!op)
-		return;
-	len = strlen(op->text);
-	snprintf(op->text + len, sizeof(op->text) - len, "; %s: %s", what,
-		 agent_ops_del_error(err));
-}
-
-int agent_ops_commit(struct agent *a, uint8_t kind, const char *key, const uint8_t *value, int len,
-		     const char *text, agent_cb cb, void *arg)
-{
-	struct agent_op *op = calloc(1, sizeof(*op));
-	struct record r;
-	int err;
-
-	if (!op) {
-		agent_ops_refuse(cb, arg, -ENOMEM, "out of memory");
-		return -ENOMEM;
-	}
-	*op = (struct agent_op){.agent = a, .cb = cb, .arg = arg, .kind = kind};
-	snprintf(op->text, sizeof(op->text), "%s", text);
-	snprintf(op->key, sizeof(op->key), "%s", key);
-	if (value)
-		err = agent_record_put(a, kind, key, value, len, true);
-	else
-		err = agent_del(a, kind, key, true);
-	if (err) {
-		free(op);
-		agent_ops_refuse(cb, arg, err, "%s can't be written: %s", key,
-				 value ? agent_record_error(err) : agent_ops_del_error(err));
-		return err;
-	}
-	TAILQ_INSERT_TAIL(&a->ops->pending, op, link);
-	if (!value) {
-		op->is_unstored = true;
-		a->ops->unstored_count++;
-		agent_pump(a);
-		return 0;
-	}
-	err = agent_record_get(a, kind, key, &r)
-		      ? store_write_record(a->store, &r, agent_ops_stored, op)
-		      : -EIO;
-	if (err)
-		agent_ops_stored(err, op); /* in force, though not durable */
-	return 0;
 }
 
 void agent_ops_refresh(struct agent *a)

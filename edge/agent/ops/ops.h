@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/agent/ops/ops.h - operators' verbs: what they share. The verbs are in agent.h. For edge/agent/ alone. */
+/* edge/agent/ops/ops.h - operators' verbs: what they share. The verbs are in changes.h. For edge/agent/ alone. */
 #ifndef EDGE_AGENT_OPS_OPS_H
 #define EDGE_AGENT_OPS_OPS_H
 
@@ -7,16 +7,7 @@
 #include "edge/agent/ops/engines.h"
 #include "edge/agent/regions/regions.h"
 
-struct agent_op {	     /* one operator's write: answered when the store has it */
-	struct agent *agent; /* NULL: answered and cancelled, only to be freed */
-	agent_cb cb;
-	void *arg;
-	char text[2 * AGENT_TEXT_MAX]; /* warning, or what was done */
-	char key[MODEL_KEY_MAX];
-	uint8_t kind;
-	bool is_unstored; /* waits for the event that brings its record */
-	TAILQ_ENTRY(agent_op) link;
-};
+#define AGENT_ANSWER_MAX (2 * AGENT_TEXT_MAX)
 TAILQ_HEAD(agent_ops, agent_op);
 
 #define KEPT_WEIGHTS_MAX 64
@@ -30,7 +21,6 @@ struct ops_state {
 	struct kept_weight kept_weight[KEPT_WEIGHTS_MAX]; /* a ring */
 	size_t kept_weight_count;
 	struct agent_ops pending;    /* writes that wait for the store */
-	size_t unstored_count;	     /* of these, is_unstored: mostly none, or the last */
 	struct ip_addr main_addr[2]; /* of this machine, for IPv4 and IPv6; kept until it is lost */
 	uint64_t follow_after_ms;    /* agent_backends_follow_host() rests until then */
 	bool has_order_gone;	     /* of a backend of ours: own_backend.is_order_gone */
@@ -40,36 +30,79 @@ struct ops_state {
 	char files_text[AGENT_TEXT_MAX]; /* what is wrong with files that declare backends */
 	struct agent_engine engine[AGENT_ENGINES_MAX];
 	bool has_no_containers; /* discovery is off, and its backends are removed */
+	struct history history;
+	bool may_owe_sequel; /* an undo may be waiting for this node's backends */
+	uv_timer_t merge_timer;
+	uint64_t searched_ms;	 /* by the loop's clock */
+	uint64_t lost_since_ms;	 /* 0: no lost change is waiting for its merge */
+	uint32_t merge_delay_ms; /* random, so that few nodes merge at the same time */
 };
 
 /* ---- ops.c */
 void agent_ops_cancel(struct agent *a);
-/* The write that waits for this record's event, or NULL; agent_ops_stored(status, op) must follow. */
-struct agent_op *agent_ops_claim(struct agent *a, const struct record *r);
-void agent_ops_stored(int status, void *op);
-/* Put (value) or delete (NULL): into the core, to the store, then out; then the operator hears `text`.
- * On failure nothing has changed, and the operator has heard that. */
-int agent_ops_commit(struct agent *a, uint8_t kind, const char *key, const uint8_t *value, int len,
-		     const char *text, agent_cb cb, void *arg);
+/* Between these calls, the records that are passed to agent_op_store() join one transaction. The first sets a->is_writing, and can
+ * fail with -ENOMEM. The last answers the request when that transaction is done. */
+int agent_op_begin(struct agent *a, const struct agent_request *q);
+void agent_op_store(struct agent *a, uint8_t kind, const char *key);
+void agent_op_end(struct agent *a, int status, const char *text);
 /* Why a deletion failed. */
 const char *agent_ops_del_error(int err);
-/* A deletion that follows a successful agent_ops_commit() has failed: the pending answer for `arg` says `what` and why. */
-void agent_ops_note(struct agent *a, const void *arg, const char *what, int err);
-__attribute__((format(printf, 4, 5))) void agent_ops_refuse(agent_cb cb, void *arg, int err,
+/* Answers without a change. */
+__attribute__((format(printf, 3, 4))) void agent_ops_refuse(const struct agent_request *q, int err,
+							    const char *fmt, ...);
+__attribute__((format(printf, 2, 3))) void agent_answer_add(char text[AGENT_ANSWER_MAX],
 							    const char *fmt, ...);
 /* Checks are made against what is known now, not against what the last computation saw. */
 void agent_ops_refresh(struct agent *a);
 
-/* ---- service.c */
-/* By itself, not beside others. */
-/* shared_ports.c; part of the next one */
+/* ---- change_set.c. A set starts with only its agent and its request. */
+/* A shared object or a backend of this node. Returns `room`, or NULL. */
+struct model_declared *agent_object_find(const struct agent *a, uint8_t kind, const char *key,
+					 struct model_declared *room);
+/* Copies `is`, or removes the object if that is NULL. The result is valid until the next call. A lack of memory becomes a fault. */
+struct agent_change_one *agent_change(struct agent_changes *c, uint8_t kind, const char *key,
+				      const struct model_declared *is);
+struct agent_change_one *agent_change_put(struct agent_changes *c, const struct model_declared *is);
+void agent_change_note(struct agent_changes *c, const struct history_item *note);
+__attribute__((format(printf, 4, 5))) void agent_changes_fault(struct agent_changes *c, size_t want,
+							       int err, const char *fmt, ...);
+bool agent_changes_index(struct agent_changes *c); /* the next two need it; false: no memory */
+struct agent_change_one *agent_change_find(const struct agent_changes *c, uint8_t kind,
+					   const char *key);
+const struct model_service *agent_service_after(const struct agent_changes *c, const char *name);
+
+/* ---- check.c. Both return the code of the first fault. The second also refuses most warnings. */
+int agent_changes_check(struct agent_changes *c);
+int agent_command_check(struct agent_changes *c);
+/* Their parts, in check_service.c, check_backend.c, outage.c and shared_ports.c. */
+void agent_check_services(struct agent_changes *c);
+void agent_check_backends(struct agent_changes *c);
+void agent_check_outages(struct agent_changes *c);
 int agent_shared_ports_check(const struct agent *a, const struct model_service *s, struct err *e);
-int agent_service_check(const struct agent *a, const struct model_service *s, struct err *e);
-/* A new one, beside all that there are. */
-int agent_service_check_new(const struct agent *a, const struct model_service *s, struct err *e);
-/* -EEXIST: both have a VIP with one port. */
-int agent_service_clash(const struct model_service *s, const struct model_service *other,
-			struct err *e);
+bool agent_backend_needs_root(const struct model_backend *was, const struct model_backend *b);
+
+/* ---- commit.c */
+/* Checks, writes, answers and frees the set. c->fault keeps an error. */
+int agent_commit(struct agent_changes *c, const char *text);
+/* Returns the length of the record's new value, or a negative errno. */
+int agent_change_encode(const struct agent_changes *c, const struct agent_change_one *one,
+			uint8_t value[RECORD_VALUE_MAX]);
+
+/* ---- history.c, merge.c, conflicts.c and undo.c */
+bool agent_kind_merges(uint8_t kind); /* several nodes may write such a record at the same time */
+uint64_t agent_history_base(const struct agent *a, const struct agent_change_one *one);
+/* -E2BIG: some items were left out, or nothing was written because the change is guarded. */
+int agent_history_write(const struct agent_changes *c, struct history_item *item, size_t count);
+/* Writes an entry without items. */
+int agent_history_note(struct agent *a, enum history_type type, uint32_t refers,
+		       const struct agent_request *q);
+void agent_history_record(struct agent *a, const struct applied *done);
+void agent_history_tick(struct agent *a);
+void agent_merge_soon(struct agent *a); /* a record or an entry has arrived */
+void agent_conflict_problems(const struct agent *a, struct problem_list *l);
+void agent_sequels_tick(struct agent *a);
+
+/* ---- service.c */
 /* Its first VIP that this edge won't announce, or NULL. */
 const struct ip_addr *agent_service_outside(const struct agent *a, const struct model_service *s);
 /* What the next one's `created` is. */
@@ -101,19 +134,22 @@ void agent_blocks_tick(struct agent *a);
 void agent_block_problems(const struct own_backend *o, struct problem_list *l);
 
 /* ---- slots.c */
-uint64_t agent_slot_choose(struct agent *a); /* for a new lease of this node */
+uint64_t agent_slot_choose(struct agent *a, uint64_t above); /* for a new lease of this node */
 void agent_slots_tick(struct agent *a);
 
 /* ---- edit.c */
-/* These two compute and check the result of an edit, and change nothing. The first returns 1 if the service would differ. */
-int agent_service_try_edit(struct agent *a, const struct agent_service_edit *edit,
-			   struct model_declared *d, struct err *e);
+/* Computes the result of an edit, and changes nothing. */
 int agent_backend_try_edit(const struct own_backend *o, const struct agent_backend_edit *edit,
-			   const struct model_service *s, struct model_backend *b, struct err *e);
+			   struct model_backend *b, struct err *e);
+struct agent_named;
+/* The backend with the weight of an order that it has yet to obey. */
+struct model_backend agent_named_model(const struct agent *a, const struct agent_named *n);
+void agent_change_weight(struct agent_changes *c, const struct agent_named *n, uint16_t weight);
 /* Applies the weights that other nodes have ordered for this node's backends. */
 void agent_weight_orders(struct agent *a);
 
 /* ---- backend.c */
+#define AGENT_ORDER_PREFIX "backend/"
 #define AGENT_ORDER_KEY_MAX (MODEL_KEY_MAX + MODEL_NAME_MAX + 16)
 void agent_order_key(const char *node, const char *key, char buf[AGENT_ORDER_KEY_MAX]);
 /* A backend that an operator named. */
@@ -126,28 +162,12 @@ struct agent_named {
 /* -ENOENT: there is none, but *ret_named has its name. */
 int agent_backend_find(struct agent *a, const char *spec, struct agent_named *ret_named,
 		       struct err *e);
-int agent_backend_commit(struct own_backend *o, const char *text, agent_cb cb, void *arg);
-/* Checks a new one beside those that there are, and completes its name and watch. s may be NULL. */
-int agent_backend_check_new(struct agent *a, struct model_backend *b, const struct model_service *s,
-			    struct err *e);
-/* Has the service a VIP and ports for it? */
-int agent_backend_fits(const struct model_backend *b, const struct model_service *s, struct err *e);
-/* By itself, not beside others. service NULL: there is none. */
-int agent_backend_check(struct agent *a, const struct model_backend *b,
-			const struct model_service *s, struct err *e);
-/* It names a part of the ports or a QUIC id: only two such can clash. */
-bool agent_backend_has_claim(const struct model_backend *b);
-/* -EINVAL, -EEXIST: it is in the way of another backend of its service, on the node of that name. */
-int agent_backend_clash(const struct agent *a, const struct model_backend *b,
-			const struct model_backend *has, const char *node, struct err *e);
-int agent_backend_clash_in_mesh(const struct agent *a, const struct model_backend *b,
-				struct err *e);
+/* Gives a backend that a command adds its name and its defaults. s may be NULL. */
+void agent_backend_complete(const struct agent *a, struct model_backend *b,
+			    const struct model_service *s);
 /* A checked one gets its token and its place, and its check begins; its record is still to be written. */
 int agent_backend_begin(struct agent *a, const struct model_backend *b,
-			struct own_backend **ret_own, struct err *e);
-
-/* It is removed: its health goes with it, and an order to drain. An error: the order stays. */
-int agent_backend_forget(struct agent *a, const char *key);
+			struct own_backend **ret_own);
 /* Writes the node's name and the key of "[NODE/]SERVICE/ADDR:PORT". -EINVAL. */
 int agent_backend_spec(const struct agent *a, const char *spec, char ret_node[MODEL_NAME_MAX],
 		       char ret_key[MODEL_KEY_MAX], struct err *e);
@@ -159,19 +179,14 @@ void agent_weight_set(struct model_backend *b, uint16_t weight); /* on an operat
 /* Moves the backends with follows_host whose address this machine has lost. Call it at each health tick. */
 void agent_backends_follow_host(struct agent *a);
 
-/* ---- drain.c: writes a timed drain's countdown, and encodes the override for the caller to write. Returns its length. */
-int agent_drain_begin(struct agent *a, const char *key, const struct agent_order *order,
-		      uint8_t buf[RECORD_VALUE_MAX]);
-
-/* ---- apply.c: its record's value; the length, or negative. */
-int agent_declared_encode(const struct model_declared *d, uint8_t buf[RECORD_VALUE_MAX]);
-const char *agent_declared_key(const struct model_declared *d, char key[MODEL_KEY_MAX]);
+/* ---- drain.c: adds a drain to the set, with its countdown if it is timed. */
+struct agent_change_one *agent_change_drain(struct agent_changes *c, const char *key,
+					    const struct agent_order *order);
 
 /* ---- filters.c: service NULL: on all lists, "": on that of every service; verb 0: either. */
 size_t agent_filters_count(const struct agent *a, const char *service, uint8_t verb);
-
-/* ---- policy.c. -ENOENT: the region of a new or changed dial has no node. A mistyped name would drain nothing. */
-int agent_dials_check(const struct agent *a, const struct model_service *s, struct err *e);
+/* The filter in force that `m` would replace, or NULL. */
+const struct fact *agent_filter_find(const struct agent *a, const struct model_filter *m);
 
 /* ---- node.c: finds another node that is down or already removed, by its name or id */
 int agent_find_removable(const struct agent *a, const char *name, struct gossip_member *m,

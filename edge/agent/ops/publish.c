@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Checks the two changes of `edgectl publish` together, before either is made. */
+/* Builds the change set of `edgectl publish`: a service, and this machine's backends. */
 #include <errno.h>
 #include <string.h>
 
@@ -50,8 +50,8 @@ static const struct model_port *find_port(const struct model_port *list, size_t 
 }
 
 /* A backend has one target for all ports and both protocols. The ports that the command does not name must keep theirs. */
-static int check_targets(const struct agent_publication *p, struct agent_binding was,
-			 struct agent_binding is, struct err *e)
+static int check_targets(const struct agent_publication *p, const struct agent_request *q,
+			 struct agent_binding was, struct agent_binding is, struct err *e)
 {
 	struct ip_addr old_addr = {0}, addr;
 	struct model_ports before = {0}, after = model_proxy_ports(is.backend, is.service, &addr);
@@ -72,39 +72,73 @@ static int check_targets(const struct agent_publication *p, struct agent_binding
 				model_port_text(x, port), ip_port_text(&addr, x->to, target));
 	}
 	m = model_ports_compare(&before, &after);
-	if (!m.port || p->backend_edit.is_forced)
+	if (!m.port || q->may_move_ports)
 		return 0;
 	return err_set(e, -EXDEV, "%s/%u goes to port %u instead of %u of the relay's target",
 		       model_proto_text(m.l4_proto), m.port, m.after, m.before);
 }
 
-int agent_publication_check(struct agent *a, const struct agent_publication *p, struct err *e)
+static void put_if_changed(struct agent_changes *c, const struct model_declared *is)
 {
-	struct model_declared service = {.kind = MODEL_KIND_SERVICE, .service = p->service};
-	struct model_declared backend = {.kind = MODEL_KIND_BACKEND, .backend = p->backend};
-	const struct plan_change both[] = {{.to = &service}, {.to = &backend}};
-	const struct model_service *was, *s = &service.service;
-	struct model_backend *b = &backend.backend;
+	char key[MODEL_KEY_MAX];
+	struct model_declared was;
+
+	if (!agent_object_find(c->agent, is->kind, model_object_key(is, key), &was) ||
+	    !model_declared_same(&was, is))
+		agent_change_put(c, is);
+}
+
+static int add_backend(struct agent_changes *c, const struct agent_publication *p, size_t i,
+		       const struct model_service *s, struct err *e)
+{
+	struct model_declared d = {.kind = MODEL_KIND_BACKEND, .backend = p->backend[i]};
+	const struct agent *a = c->agent;
+	const struct model_service *was = agent_service_find(a, s->name);
+	struct model_backend *b = &d.backend;
 	const struct own_backend *o;
 	char key[MODEL_KEY_MAX];
 
+	agent_backend_complete(a, b, s);
+	o = agent_own_find(a, model_object_key(&d, key));
+	if (!was && check_leftovers(a, b, e))
+		return e->code;
+	if (o && (agent_backend_try_edit(o, &p->backend_edit[i], b, e) ||
+		  agent_relay_port_check(a, (struct agent_binding){b, &p->service}, e)))
+		return e->code;
+	put_if_changed(c, &d);
+	return check_targets(p, c->request, (struct agent_binding){o ? &o->model : NULL, was},
+			     (struct agent_binding){b, s}, e);
+}
+
+static int build(struct agent_changes *c, const struct agent_publication *p, struct err *e)
+{
+	const struct model_service *was = agent_service_find(c->agent, p->service.name);
+	struct model_declared d = {.kind = MODEL_KIND_SERVICE, .service = *(was ?: &p->service)};
+
+	if (was && p->service_edit.edit_cb(p->service_edit.arg, &d.service, e))
+		return e->code;
+	put_if_changed(c, &d);
+	for (size_t i = 0; i < p->backend_count; i++)
+		if (add_backend(c, p, i, &d.service, e))
+			return e->code;
+	if (agent_command_check(c))
+		return err_set(e, c->fault.code, "%s", c->fault.text);
+	return check_address(&c->agent->world->view, &d.service, e);
+}
+
+void agent_publish(struct agent *a, const struct agent_publication *p,
+		   const struct agent_request *q)
+{
+	struct agent_changes c = {.agent = a, .request = q};
+	struct err e;
+
 	agent_host_ports_scan(a);
 	agent_ops_refresh(a);
-	was = agent_service_find(a, s->name);
-	if (was ? agent_service_try_edit(a, &p->service_edit, &service, e) < 0
-		: agent_service_check_new(a, s, e))
-		return e->code;
-	agent_backend_name(a, b, s);
-	if (check_address(&a->world->view, s, e) || (!was && check_leftovers(a, b, e)))
-		return e->code;
-	o = model_backend_key(b, key) ? NULL : agent_own_find(a, key);
-	if (o ? agent_backend_try_edit(o, &p->backend_edit, s, b, e)
-	      : agent_backend_check_new(a, b, s, e))
-		return e->code;
-	if (o && agent_relay_port_check(a, (struct agent_binding){b, &p->service}, e))
-		return e->code;
-	if (check_targets(p, (struct agent_binding){o ? &o->model : NULL, was},
-			  (struct agent_binding){b, s}, e))
-		return e->code;
-	return agent_room_check(a, &a->self, both, 2, e);
+	if (build(&c, p, &e))
+		agent_ops_refuse(q, e.code, "%s", e.text);
+	else if (p->is_dry_run)
+		agent_ops_refuse(q, 0, "the service and the backend would be accepted");
+	else
+		(void)agent_changes_do(&c, NULL); /* it answers */
+	agent_changes_free(&c);
 }

@@ -21,7 +21,7 @@ static uint64_t last_void(const struct sweep *s)
 }
 
 /* Takes the lowest ended slot. A node that has just started may hold outdated records, so it takes none of an earlier run. */
-uint64_t agent_slot_choose(struct agent *a)
+uint64_t agent_slot_choose(struct agent *a, uint64_t above)
 {
 	const struct sweep *s = agent_sweep_of(a, &a->self);
 	bool knows_all = agent_is_synced(a) && !gossip_core_is_recalling(a->core);
@@ -30,7 +30,7 @@ uint64_t agent_slot_choose(struct agent *a)
 
 	(void)gossip_core_member_get(a->core, &a->self, &self); /* it is always a member */
 	base = self.generation << RUN_SHIFT;
-	last = MAX(base, last_void(s));
+	last = MAX(MAX(base, above), last_void(s));
 	for (const struct fact *f = a->view->facts; f; f = f->hh.next) {
 		uint64_t slot;
 
@@ -39,7 +39,7 @@ uint64_t agent_slot_choose(struct agent *a)
 			continue;
 		slot = f->u->filter.lease.slot;
 		last = MAX(last, slot);
-		if (f->is_expired && slot < lowest && (knows_all || slot > base) &&
+		if (f->is_expired && slot < lowest && slot > above && (knows_all || slot > base) &&
 		    !sweep_overlaps(s, slot, slot))
 			lowest = slot;
 	}

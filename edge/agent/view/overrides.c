@@ -45,7 +45,7 @@ void agent_drain_changed(struct agent *a, struct fact *f)
 			      agent_fact_get(a, NULL, MODEL_KIND_COUNTDOWN, f->blob->id.key));
 }
 
-void agent_countdown_put(struct agent *a, const char *key, struct model_countdown c)
+static void put_countdown(struct agent *a, const char *key, struct model_countdown c)
 {
 	uint8_t buf[RECORD_VALUE_MAX];
 
@@ -65,9 +65,8 @@ static void count_down(struct agent *a, struct fact *drain)
 	else /* it may belong to a newer drain that has not arrived yet */
 		is_due = !c || agent_now_ms(a) > c->end_ms - told_ms + SETTLE_MS;
 	if (is_due && drain->end_ms)
-		agent_countdown_put(
-			a, drain->blob->id.key,
-			(struct model_countdown){drain->u->override.expires_unix_s, left_ms});
+		put_countdown(a, drain->blob->id.key,
+			      (struct model_countdown){drain->u->override.expires_unix_s, left_ms});
 	update_expiry(a, drain, c);
 }
 

@@ -247,7 +247,6 @@ void agent_node_changed(struct agent *a, const struct node_id *id);
 /* ---- overrides.c */
 void agent_drain_changed(struct agent *a, struct fact *f); /* f is a drain or a countdown */
 void agent_drains_tick(struct agent *a);
-void agent_countdown_put(struct agent *a, const char *key, struct model_countdown c);
 uint64_t agent_drain_left_ms(const struct agent *a, const struct fact *drain);
 bool agent_override_stands(struct agent *a, const char *key);
 bool agent_node_is_drained(struct agent *a, const struct model_node *n);

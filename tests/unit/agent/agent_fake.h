@@ -260,6 +260,34 @@ static void on_answer(int status, const char *text, void *arg)
 	answer.is_in = true;
 }
 
+static struct agent_receipt receipt;
+static const struct agent_request by_root = {
+	.cb = on_answer, .receipt = &receipt, .author = "test", .is_root = true};
+
+struct policy_list {
+	const char *const *text;
+	size_t count;
+};
+
+static inline int edit_policies(const void *arg, struct model_service *s, struct err *e)
+{
+	const struct policy_list *l = arg;
+
+	for (size_t i = 0; i < l->count; i++)
+		if (model_policy_set(s, l->text[i], e))
+			return e->code;
+	return 0;
+}
+
+static inline void set_policies(struct agent *a, const char *name, const char *const *policy,
+				size_t count, const struct agent_request *q)
+{
+	agent_service_edit(a,
+			   &(struct agent_service_edit){name, edit_policies,
+							&(struct policy_list){policy, count}},
+			   q);
+}
+
 static bool is_answered(void)
 {
 	return answer.is_in;
@@ -299,13 +327,13 @@ static inline struct model_backend backend(const char *svc, const char *addr, ui
 
 static inline void add_service(const struct model_service *s, int status, const char *part)
 {
-	agent_service_add(current->agent, s, on_answer, NULL);
+	agent_service_add(current->agent, s, &by_root);
 	expect(status, part);
 }
 
 static inline void add_backend(const struct model_backend *b, int status, const char *part)
 {
-	agent_backend_add(current->agent, b, on_answer, NULL);
+	agent_backend_add(current->agent, b, &by_root);
 	expect(status, part);
 }
 

@@ -105,7 +105,7 @@ static inline void add_dns(void)
 	s.port[0].l4_proto = IPPROTO_UDP;
 	s.port[0].ports = (struct ip_port_range){53, 53};
 	answer.is_in = false;
-	agent_service_add(current->agent, &s, on_answer, NULL);
+	agent_service_add(current->agent, &s, &by_root);
 	expect(0, "");
 }
 

@@ -21,16 +21,15 @@ static size_t apply(struct model_declared *want, size_t count, bool is_pruning,
 				.count = count,
 				.is_pruning = is_pruning,
 				.file = file,
-				.author = "test",
 				.fault_cb = on_fault};
 	struct agent_changes c;
 	size_t changes;
 
 	faults[0] = 0;
-	assert_int_equal(agent_changes_look(current->agent, &p, &c), 0);
+	agent_changes_look(current->agent, &p, &by_root, &c);
 	changes = c.count;
 	if (changes && !c.fault_count) {
-		agent_changes_do(current->agent, &c, on_answer, NULL);
+		agent_changes_do(&c, NULL);
 		expect(0, "");
 	}
 	agent_changes_free(&c);
@@ -153,10 +152,10 @@ static void refuse(const struct agent_apply *p, size_t changes, unsigned int n)
 {
 	struct agent_changes c;
 
-	assert_int_equal(agent_changes_look(current->agent, p, &c), 0);
+	agent_changes_look(current->agent, p, &by_root, &c);
 	assert_int_equal(c.count, changes);
 	sign_fails = n;
-	agent_changes_do(current->agent, &c, on_answer, NULL);
+	agent_changes_do(&c, NULL);
 	expect(-EIO, "can't be written");
 	agent_changes_free(&c);
 	assert_int_equal(sign_fails, 0);
@@ -234,7 +233,7 @@ static void test_apply_when_a_file_declares_then_it_is_the_files(void **state)
 	assert_int_equal(apply(&want[1], 1, false, NULL), 1); /* by an operator */
 	assert_int_equal(apply(want, 1, true, file), 0);
 
-	agent_backend_rm(current->agent, "dns/10.80.0.1:5353", on_answer, NULL);
+	agent_backend_rm(current->agent, "dns/10.80.0.1:5353", &by_root);
 	expect(-EPERM, "comes from /etc/edge/services.d/dns.conf: remove it there and reload");
 	want[0].backend.weight = 5;
 	apply(want, 1, false, NULL);

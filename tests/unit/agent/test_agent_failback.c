@@ -241,7 +241,7 @@ static void drain_region(const char *name, bool is_drained)
 {
 	answer.is_in = false;
 	agent_drain(current->agent, AGENT_DRAIN_REGION, name, is_drained,
-		    &(struct agent_order){.author = "root", .reason = ""}, on_answer, NULL);
+		    &(struct agent_order){.author = "root", .reason = ""}, &by_root);
 	expect(0, "");
 	agent_ops_refresh(current->agent);
 }
@@ -279,7 +279,7 @@ static void test_dial_when_a_backend_has_a_limit_then_empty_local_lists_are_rene
 	limited.intake.max_conns = 2;
 	add_backend(&limited, 0, "");
 	answer.is_in = false;
-	agent_service_set(a, "dns", policy, 1, on_answer, NULL);
+	set_policies(a, "dns", policy, 1, &by_root);
 	expect(0, "");
 	for (int round = 0; round < 20; round++) {
 		assert_true(has_flag(DP_SVC_LEFT));
@@ -325,7 +325,7 @@ static void test_drain_when_no_service_uses_lists_then_the_route_changes_at_once
 
 	serve_locally(*state);
 	answer.is_in = false;
-	agent_service_set(current->agent, "dns", policy, 1, on_answer, NULL);
+	set_policies(current->agent, "dns", policy, 1, &by_root);
 	expect(0, "");
 	drain_region("r1", true);
 	assert_false(attracts_clients_after(0));

@@ -172,7 +172,7 @@ static void test_reply_when_a_drain_is_named_then_confirms_it_only_once_written(
 	turn_until(has_final_reply);
 	assert_false(last_sent().has_drain);
 	assert_int_equal(last_sent().count[0].tcp, 4);
-	agent_drain(current->agent, AGENT_DRAIN_NODE, "a", true, &by_me, on_answer, NULL);
+	agent_drain(current->agent, AGENT_DRAIN_NODE, "a", true, &by_me, &by_root);
 	pump();
 	assert_true(has_final_reply());
 	assert_false(last_sent().has_drain);
@@ -319,7 +319,7 @@ static bool stands_in(uint64_t seconds)
 static void drain(uint64_t seconds, const char *part)
 {
 	agent_backend_drain(current->agent, SPEC, true, &(struct agent_order){.seconds = seconds},
-			    on_answer, NULL);
+			    &by_root);
 	expect(0, part);
 }
 

@@ -96,7 +96,7 @@ static void test_slow_start_when_backend_returns_then_its_share_rises_in_steps(v
 
 	begin(*state, 2, MODEL_CHECK_NONE);
 	assert_int_equal(own(8001)->health.share_pct, 0);
-	agent_service_set(current->agent, "web", slow, 1, on_answer, NULL);
+	set_policies(current->agent, "web", slow, 1, &by_root);
 	expect(0, "");
 	signal_now(8001);
 	assert_int_equal(own(8001)->health.share_pct, 0);
@@ -119,7 +119,7 @@ static void test_slow_start_when_backend_returns_then_its_share_rises_in_steps(v
 	now_ms += 10000;
 	until_share(8001, 75);
 	assert_true(was_health_urgent);
-	agent_service_set(current->agent, "web", off, 1, on_answer, NULL);
+	set_policies(current->agent, "web", off, 1, &by_root);
 	expect(0, "");
 	until_share(8001, 0);
 	node_stop(*state);
@@ -152,7 +152,7 @@ static void test_signal_when_share_is_reached_then_the_rest_stays(void **state)
 	static const char *const half[] = {"eject=50"}, *const unset[] = {"eject=off"};
 
 	begin(*state, 4, MODEL_CHECK_NONE);
-	agent_service_set(current->agent, "web", half, 1, on_answer, NULL);
+	set_policies(current->agent, "web", half, 1, &by_root);
 	expect(0, "");
 	signal_now(8001);
 	assert_int_equal(own(8001)->health.state, FAILING);
@@ -163,7 +163,7 @@ static void test_signal_when_share_is_reached_then_the_rest_stays(void **state)
 	signal_now(8003); /* three of four are more than half */
 	assert_int_equal(own(8003)->health.state, PASSING);
 	/* The default limit does not apply to closed sockets. */
-	agent_service_set(current->agent, "web", unset, 1, on_answer, NULL);
+	set_policies(current->agent, "web", unset, 1, &by_root);
 	expect(0, "");
 	signal_now(8003);
 	assert_int_equal(own(8003)->health.state, FAILING);
@@ -174,7 +174,7 @@ static void test_signal_when_share_is_reached_then_the_rest_stays(void **state)
 
 static void drain(uint16_t port)
 {
-	agent_backend_drain(current->agent, own(port)->key, true, &by_me, on_answer, NULL);
+	agent_backend_drain(current->agent, own(port)->key, true, &by_me, &by_root);
 	expect(0, "");
 	agent_compute(current->agent);
 }

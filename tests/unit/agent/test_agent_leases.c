@@ -32,7 +32,7 @@ static struct model_filter ban(uint32_t n, const char *owner, uint64_t seconds)
 
 static void add(struct model_filter f, int status, const char *part)
 {
-	agent_filter_add(current->agent, &f, on_answer, NULL);
+	agent_filter_add(current->agent, &f, &by_root);
 	expect(status, part);
 }
 
@@ -41,7 +41,7 @@ static void rm(uint32_t n, const char *owner, const char *node, int status, cons
 	struct model_filter f = ban(n, "", 0);
 
 	agent_filter_rm(current->agent, &(struct agent_filter_choice){"", &f.prefix, owner, node},
-			on_answer, NULL);
+			&by_root);
 	expect(status, part);
 }
 
@@ -237,10 +237,8 @@ static void test_apply_when_it_prunes_then_leases_stay(void **state)
 	add(ban(1, "jail", 0), 0, "denied");
 	add(ban(1, "", 60), 0, "denied");
 	add(ban(1, "", 0), 0, "denied");
-	assert_int_equal(
-		agent_changes_look(current->agent, &(struct agent_apply){.is_pruning = true}, &c),
-		0);
-	agent_changes_do(current->agent, &c, on_answer, NULL);
+	agent_changes_look(current->agent, &(struct agent_apply){.is_pruning = true}, &by_root, &c);
+	agent_changes_do(&c, NULL);
 	expect(0, "1 change made");
 	agent_changes_free(&c);
 	assert_int_equal(filters_after(0), 2);
@@ -327,15 +325,15 @@ static void end_bans_with_a_node_off(uint32_t count)
 		struct model_filter f = n % 10 ? ban(n, "jail", 2) : ban(n, "permanent", 0);
 
 		unanswered += n % 10 == 1 ? 2 : 1;
-		agent_filter_add(current->agent, &f, on_done, NULL);
+		agent_filter_add(current->agent, &f, &(struct agent_request){.cb = on_done});
 		if (n % 10 == 1)
 			agent_filter_rm(current->agent,
 					&(struct agent_filter_choice){"", &f.prefix, "jail", NULL},
-					on_done, NULL);
+					&(struct agent_request){.cb = on_done});
 		if (n % 100 < 99)
 			continue;
 		agent_filter_rm(current->agent, &(struct agent_filter_choice){.owner = "permanent"},
-				on_answer, NULL);
+				&by_root);
 		expect(0, "removed 10 filters");
 		turn_until(are_all_answered);
 		assert_int_equal(filters_after(1), 80);
@@ -361,7 +359,7 @@ static size_t slots_after_sweep(size_t filters)
 static void flush(const char *owner, const char *node)
 {
 	agent_filter_rm(current->agent, &(struct agent_filter_choice){.owner = owner, .node = node},
-			on_answer, NULL);
+			&by_root);
 	expect(0, "removed");
 }
 
@@ -458,7 +456,7 @@ static void test_sweep_when_leases_remain_between_ended_ones_then_they_stay(void
 		struct model_filter f = ban(n, n % (gap + 1) ? "short" : "long", 0);
 
 		unanswered++;
-		agent_filter_add(current->agent, &f, on_done, NULL);
+		agent_filter_add(current->agent, &f, &(struct agent_request){.cb = on_done});
 	}
 	turn_until(are_all_answered);
 	flush("short", NULL);

@@ -399,7 +399,7 @@ static void test_backend_rm_when_it_serves_then_tables_before_its_slot(void **st
 			       "web/10.80.0.1:8080");
 	assert_int_equal(DP_BE_STATE(maps->backend[idx]), DP_BE_UP);
 	assert_int_equal(maps->local[DP_TOKEN_SLOT(token)].live, 1);
-	agent_backend_rm(current->agent, "web/10.80.0.1:8080", on_answer, NULL);
+	agent_backend_rm(current->agent, "web/10.80.0.1:8080", &by_root);
 	assert_int_equal(maps->local[DP_TOKEN_SLOT(token)].live, 0);
 	assert_int_not_equal(DP_BE_STATE(maps->backend[idx]), DP_BE_UP);
 	expect(0, "removed");
@@ -452,7 +452,7 @@ static void test_compute_when_100_services_then_within_the_budget(void **state)
 	agent_look(current->agent, &v);
 	assert_int_equal(v.view->backend_count, 1000);
 	print_message("100 services, 1000 backends: %u ms of CPU, nothing changed\n", cpu_ms);
-	agent_backend_drain(current->agent, "s7/10.80.0.1:8003", true, &by_me, on_answer, NULL);
+	agent_backend_drain(current->agent, "s7/10.80.0.1:8003", true, &by_me, &by_root);
 	expect(0, "");
 	cpu_ms = compute_cpu_ms();
 	print_message("one backend drained: %u ms of CPU\n", cpu_ms);
@@ -571,7 +571,7 @@ static void test_peers_when_a_guest_has_no_record_yet_then_it_stays_until_remove
 	(void)other_is(GOSSIP_DEAD);
 	agent_compute(current->agent);
 	assert_false(is_sent(FWD_WG_DEL, 1));
-	agent_node_rm(current->agent, "b", &(struct agent_order){0}, on_answer, NULL);
+	agent_node_rm(current->agent, "b", &(struct agent_order){0}, &by_root);
 	expect(0, "removed");
 	agent_compute(current->agent);
 	assert_true(is_sent(FWD_WG_DEL, 1));

@@ -169,7 +169,7 @@ static void begin(struct node *n, uint8_t line_key, const char *line_addr)
 
 static void remove_node(const char *name)
 {
-	agent_node_rm(current->agent, name, &by_me, on_answer, NULL);
+	agent_node_rm(current->agent, name, &by_me, &by_root);
 	expect(0, "removed");
 	settle();
 }
@@ -255,7 +255,7 @@ static void test_removal_when_all_restarts_then_it_holds_until_restored(void **s
 	assert_true(is_named("belongs to a removed node"));
 	publish(&c, 3, "10.80.0.3", NULL);
 	(void)member("b", "10.80.0.2", GOSSIP_DEAD);
-	agent_node_restore(current->agent, "b", on_answer, NULL);
+	agent_node_restore(current->agent, "b", &by_root);
 	expect(0, "restored");
 	settle();
 	assert_true(has(2, "10.80.0.2"));

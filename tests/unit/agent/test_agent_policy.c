@@ -7,7 +7,7 @@
 
 static void set_policy(const char *name, const char *policy, int status, const char *part)
 {
-	agent_service_set(current->agent, name, &policy, 1, on_answer, NULL);
+	set_policies(current->agent, name, &policy, 1, &by_root);
 	expect(status, part);
 }
 
@@ -25,7 +25,7 @@ static void add_filter(const char *service, const char *prefix, uint8_t verb, in
 {
 	struct model_filter f = a_filter(service, prefix, verb);
 
-	agent_filter_add(current->agent, &f, on_answer, NULL);
+	agent_filter_add(current->agent, &f, &by_root);
 	expect(status, part);
 }
 
@@ -35,7 +35,7 @@ static void rm_filter(const char *service, const char *prefix, int status, const
 
 	agent_filter_rm(current->agent,
 			&(struct agent_filter_choice){.service = service, .prefix = &f.prefix},
-			on_answer, NULL);
+			&by_root);
 	expect(status, part);
 }
 
@@ -92,13 +92,13 @@ static void test_service_set_when_changed_then_in_the_maps_at_once(void **state)
 	assert_true(svc_of("dns")->flags == DP_SVC_GATE && svc_of("dns")->source_pps == 20);
 	table = svc_of("dns")->table;
 	assert_true(table & DP_TABLE_VALID);
-	agent_service_set(current->agent, "dns", two, 2, on_answer, NULL);
+	set_policies(current->agent, "dns", two, 2, &by_root);
 	expect(0, "service dns has hash=source pps=500 source_pps=20");
 	settle();
 	assert_true(svc_of("dns")->pps == 500 && svc_of("dns")->source_pps == 20 &&
 		    svc_of("dns")->hash == DP_HASH_SOURCE);
 	assert_true(svc_of("dns")->table == table);
-	agent_service_set(current->agent, "dns", half, 2, on_answer, NULL);
+	set_policies(current->agent, "dns", half, 2, &by_root);
 	expect(-EINVAL, "policy rows: got '7'");
 	settle();
 	assert_int_equal(svc_of("dns")->pps, 500);
@@ -142,8 +142,8 @@ static void test_service_set_when_two_at_once_then_both_stand(void **state)
 
 	node_ready(*state);
 	add_service(&s, 0, "");
-	agent_service_set(current->agent, "dns", &one, 1, count_answer, NULL);
-	agent_service_set(current->agent, "dns", &two, 1, count_answer, NULL);
+	set_policies(current->agent, "dns", &one, 1, &(struct agent_request){.cb = count_answer});
+	set_policies(current->agent, "dns", &two, 1, &(struct agent_request){.cb = count_answer});
 	turn_until(both_answered);
 	settle();
 	assert_true(svc_of("dns")->pps == 5 && svc_of("dns")->source_pps == 6);
@@ -230,7 +230,7 @@ static void test_filter_when_added_and_removed_then_lists_and_flags_follow(void 
 	assert_int_equal(svc_of("dns")->flags, 0);
 	assert_int_equal(maps->flags, 0);
 	add_filter("dns", "192.0.2.0/24", DP_FILTER_DENY, 0, "");
-	agent_service_rm(current->agent, "dns", on_answer, NULL);
+	agent_service_rm(current->agent, "dns", &by_root);
 	expect(0, "service dns removed; its filters (1) are kept");
 	node_stop(*state);
 }
@@ -352,7 +352,7 @@ static void test_quic_when_on_then_ids_name_backends(void **state)
 					      "h3/10.80.0.1:444"));
 	assert_int_equal(DP_BE_STATE(maps->backend[value]), DP_BE_UP);
 	/* A backend that is gone must be named by nothing when its index is used again. */
-	agent_backend_rm(current->agent, "h3/10.80.0.1:444", on_answer, NULL);
+	agent_backend_rm(current->agent, "h3/10.80.0.1:444", &by_root);
 	expect(0, "removed");
 	settle();
 	assert_int_equal(set->count, 1);

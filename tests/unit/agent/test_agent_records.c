@@ -43,9 +43,9 @@ static void test_service_add_when_wrong_then_refused_with_a_reason(void **state)
 	add_service(&s, -EINVAL, "tcp/60-50");
 	s = service("outside", "203.0.113.1", IPPROTO_TCP, 53, 53);
 	add_service(&s, 0, "outside this node's vip_prefix");
-	agent_service_rm(current->agent, "nobody", on_answer, NULL);
+	agent_service_rm(current->agent, "nobody", &by_root);
 	expect(-ENOENT, "no service nobody");
-	agent_service_rm(current->agent, "dns", on_answer, NULL);
+	agent_service_rm(current->agent, "dns", &by_root);
 	expect(0, "service dns removed");
 	s = service("again", "198.51.100.1", IPPROTO_UDP, 53, 53);
 	add_service(&s, 0, "service again added");
@@ -77,20 +77,20 @@ static void test_backend_add_when_wrong_then_refused_with_a_reason(void **state)
 	add_backend(&b, -EEXIST, "already exists");
 	agent_backend_edit(current->agent,
 			   &(struct agent_backend_edit){.spec = "dns/10.80.0.9:1", .weight = 5},
-			   on_answer, NULL);
+			   &by_root);
 	expect(-ENOENT, "no backend dns/10.80.0.9:1");
 	agent_backend_edit(
 		current->agent,
 		&(struct agent_backend_edit){.spec = "dns/10.80.0.1:5353", .weight = 250},
-		on_answer, NULL);
+		&by_root);
 	expect(0, "now has weight 250 (was 100)");
-	agent_backend_rm(current->agent, "dns/10.80.0.9:1", on_answer, NULL);
+	agent_backend_rm(current->agent, "dns/10.80.0.9:1", &by_root);
 	expect(-ENOENT, "no backend dns/10.80.0.9:1");
-	agent_backend_rm(current->agent, "what", on_answer, NULL);
+	agent_backend_rm(current->agent, "what", &by_root);
 	expect(-EINVAL, "got 'what'");
-	agent_backend_rm(current->agent, "b/dns/10.80.0.1:5353", on_answer, NULL);
+	agent_backend_rm(current->agent, "b/dns/10.80.0.1:5353", &by_root);
 	expect(-ENOENT, "node b has no backend");
-	agent_backend_rm(current->agent, "a/dns/10.80.0.1:5353", on_answer, NULL);
+	agent_backend_rm(current->agent, "a/dns/10.80.0.1:5353", &by_root);
 	expect(0, "removed");
 	node_stop(*state);
 }
@@ -188,13 +188,13 @@ static void test_drain_when_own_then_no_rows_and_undrain_brings_them_back(void *
 	agent_look(current->agent, &v);
 	assert_int_equal(v.routes->entry_count, 1);
 	assert_int_not_equal(v.routes->entry[0].row_count, 0);
-	agent_backend_drain(current->agent, "web/10.80.0.1:8080", true, &by_me, on_answer, NULL);
+	agent_backend_drain(current->agent, "web/10.80.0.1:8080", true, &by_me, &by_root);
 	expect(0, "is draining");
 	agent_look(current->agent, &v);
 	assert_int_equal(v.routes->entry[0].row_count, 0);
-	agent_backend_drain(current->agent, "web/10.80.0.1:8080", true, &by_me, on_answer, NULL);
+	agent_backend_drain(current->agent, "web/10.80.0.1:8080", true, &by_me, &by_root);
 	expect(0, "nothing to change");
-	agent_backend_drain(current->agent, "a/web/10.80.0.1:8080", false, &by_me, on_answer, NULL);
+	agent_backend_drain(current->agent, "a/web/10.80.0.1:8080", false, &by_me, &by_root);
 	expect(0, "no longer drained");
 	agent_look(current->agent, &v);
 	assert_int_not_equal(v.routes->entry[0].row_count, 0);
@@ -219,14 +219,14 @@ static void test_drain_when_taken_back_elsewhere_or_removed_then_nothing_is_left
 	fwd_connect(DP_ABI_VERSION);
 	add_service(&s, 0, "");
 	add_backend(&b, 0, "");
-	agent_backend_drain(current->agent, "web/10.80.0.1:8080", true, &by_me, on_answer, NULL);
+	agent_backend_drain(current->agent, "web/10.80.0.1:8080", true, &by_me, &by_root);
 	expect(0, "is draining");
 	assert_false(has_rows());
 	hear(&current->agent->self, MODEL_KIND_OVERRIDE, "backend/a/web/10.80.0.1:8080", NULL, -1);
 	turn_until(has_rows);
-	agent_backend_drain(current->agent, "web/10.80.0.1:8080", true, &by_me, on_answer, NULL);
+	agent_backend_drain(current->agent, "web/10.80.0.1:8080", true, &by_me, &by_root);
 	expect(0, "is draining");
-	agent_backend_rm(current->agent, "web/10.80.0.1:8080", on_answer, NULL);
+	agent_backend_rm(current->agent, "web/10.80.0.1:8080", &by_root);
 	expect(0, "removed");
 	add_backend(&b, 0, "");
 	turn_until(has_rows);
@@ -247,8 +247,8 @@ static void test_service_add_when_two_at_once_then_the_second_is_refused(void **
 	struct model_service s = service("web", "198.51.100.1", IPPROTO_TCP, 80, 80);
 
 	node_ready(*state);
-	agent_service_add(current->agent, &s, on_answer, NULL);
-	agent_service_add(current->agent, &s, on_second, NULL);
+	agent_service_add(current->agent, &s, &by_root);
+	agent_service_add(current->agent, &s, &(struct agent_request){.cb = on_second});
 	assert_int_equal(last_status, -EEXIST);
 	expect(0, "added");
 	node_stop(*state);
@@ -279,7 +279,7 @@ static void test_token_when_freed_then_rests_and_counts_on(void **state)
 	add_service(&s, 0, "");
 	add_backend(&b, 0, "");
 	first = TAILQ_FIRST(&current->agent->backends->own)->model.token;
-	agent_backend_rm(current->agent, "web/10.80.0.1:8080", on_answer, NULL);
+	agent_backend_rm(current->agent, "web/10.80.0.1:8080", &by_root);
 	expect(0, "");
 	assert_false(is_slot_given(DP_TOKEN_SLOT(first), &second));
 	now_ms += AGENT_TOKEN_REUSE_MS + 1;
@@ -314,7 +314,7 @@ static void test_close_when_a_generation_is_being_stored_then_it_is_forgotten(vo
 	const struct gossip_event ev = {.kind = GOSSIP_EV_GENERATION, .generation = 5000};
 
 	node_start(*state, false);
-	agent_service_add(current->agent, &s, on_answer, NULL);
+	agent_service_add(current->agent, &s, &by_root);
 	agent_event(&ev, current->agent);
 	node_stop(*state);
 	expect(-ECANCELED, "stopping");

@@ -22,7 +22,7 @@ static void start_with_backend(struct node *n)
 
 static void drain(bool is_drained, int status, const char *part)
 {
-	agent_backend_drain(current->agent, BACKEND, is_drained, &by_me, on_answer, NULL);
+	agent_backend_drain(current->agent, BACKEND, is_drained, &by_me, &by_root);
 	expect(status, part);
 }
 
@@ -65,21 +65,21 @@ static void test_ops_when_deletions_have_run_out_then_each_says_so(void **state)
 					 (size_t)len, true),
 			 0);
 	drain(true, 0, "is draining");
-	agent_drain(current->agent, AGENT_DRAIN_NODE, "a", true, &by_me, on_answer, NULL);
+	agent_drain(current->agent, AGENT_DRAIN_NODE, "a", true, &by_me, &by_root);
 	expect(0, "is draining");
 	use_up_deletions();
-	drain(false, -ENOSPC, "stays drained: " NO_ROOM);
+	drain(false, -ENOSPC, NO_ROOM);
 	assert_true(is_draining());
 	assert_true(has_override(OVERRIDE));
-	agent_drain(current->agent, AGENT_DRAIN_NODE, "a", false, &by_me, on_answer, NULL);
+	agent_drain(current->agent, AGENT_DRAIN_NODE, "a", false, &by_me, &by_root);
 	expect(-ENOSPC, NO_ROOM);
-	agent_service_rm(current->agent, "web", on_answer, NULL);
+	agent_service_rm(current->agent, "web", &by_root);
 	expect(-ENOSPC, NO_ROOM);
-	agent_backend_rm(current->agent, BACKEND, on_answer, NULL);
+	agent_backend_rm(current->agent, BACKEND, &by_root);
 	expect(0, "removed; its drain could not be cleared: " NO_ROOM);
-	agent_node_rm(current->agent, "b", &by_me, on_answer, NULL);
+	agent_node_rm(current->agent, "b", &by_me, &by_root);
 	expect(0, "its drains could not be cleared: " NO_ROOM);
-	agent_node_restore(current->agent, "b", on_answer, NULL);
+	agent_node_restore(current->agent, "b", &by_root);
 	expect(-ENOSPC, NO_ROOM);
 	node_stop(*state);
 }
@@ -97,7 +97,7 @@ static void test_drain_when_one_of_its_two_writes_fails_then_the_answer_is_true(
 	drain(false, 0, "no longer drained");
 	drain(true, 0, "is draining");
 	sign_fails = 1;
-	drain(false, -EIO, "stays drained");
+	drain(false, -EIO, "can't be written");
 	assert_true(is_draining());
 	sign_fails = 2;
 	drain(false, -EIO, "can't be written");

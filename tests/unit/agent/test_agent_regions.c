@@ -391,12 +391,12 @@ static void test_region_when_dead_and_no_node_is_left_then_deletions_do_not_wait
 	tell("fra", &two, 1);
 	tell_region("fra", true, NULL);
 	assert_false(is_gone("fra"));
-	agent_node_rm(current->agent, "fra-1", &by_me, on_answer, NULL);
+	agent_node_rm(current->agent, "fra-1", &by_me, &by_root);
 	expect(0, "removed");
 	assert_false(is_gone("fra"));
 	tell("nyc", &one, 1); /* the other node has moved there */
 	assert_true(is_gone("fra"));
-	agent_node_restore(current->agent, "fra-1", on_answer, NULL);
+	agent_node_restore(current->agent, "fra-1", &by_root);
 	expect(0, "");
 	assert_false(is_gone("fra"));
 	node_stop(*state);
@@ -460,7 +460,7 @@ static void test_drain_when_an_edge_of_a_live_region_is_down_then_it_is_not_awai
 
 	node_ready(*state);
 	tell("nyc", &f, 1);
-	agent_drain(current->agent, AGENT_DRAIN_NODE, "a", true, &by_me, on_answer, NULL);
+	agent_drain(current->agent, AGENT_DRAIN_NODE, "a", true, &by_me, &by_root);
 	expect(0, "");
 	expect_progress(request, "3 edges lag");
 	tell_region("nyc", false, &f.id[1]);
@@ -475,11 +475,11 @@ static void test_drain_when_only_edges_are_drained_then_only_their_routes_count(
 	node_ready(*state);
 	add_member(2, "r1");
 	assert_int_equal(agent_world_renew(current->agent), 0);
-	agent_drain(current->agent, AGENT_DRAIN_NODE, "n2", true, &order, on_answer, NULL);
+	agent_drain(current->agent, AGENT_DRAIN_NODE, "n2", true, &order, &by_root);
 	expect(-ENOENT, "node n2 has no edge to drain");
 	current->agent->world->node[0].node.knows_refining = true;
 	current->agent->world->node[1].node.knows_refining = true;
-	agent_drain(current->agent, AGENT_DRAIN_REGION, "r1", true, &order, on_answer, NULL);
+	agent_drain(current->agent, AGENT_DRAIN_REGION, "r1", true, &order, &by_root);
 	expect(0, "");
 	expect_progress((struct agent_drain_request){NULL, "n2", true, true}, "flows known");
 	expect_progress((struct agent_drain_request){NULL, "a", true, true}, "0 edges lag");
@@ -504,8 +504,7 @@ static void test_node_rm_when_live_nodes_do_not_answer_then_refused(void **state
 	for (int round = 0; round < 3; round++) { /* fra-0 is silent, hears nyc-0, or does not */
 		direct.count = 0;
 		assert_int_equal(
-			agent_node_rm_checked(current->agent, "nyc-0", &by_me, on_answer, NULL, &e),
-			0);
+			agent_node_rm_checked(current->agent, "nyc-0", &by_me, &by_root, &e), 0);
 		while (!direct.count)
 			fake_clock_turn(&current->uv);
 		assert_int_equal(flow_message_decode(direct.payload, direct.len, &m), 0);

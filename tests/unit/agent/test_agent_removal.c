@@ -49,13 +49,13 @@ static void rm(const char *name, int status, const char *part)
 {
 	struct agent_order order = {.author = "ann", .reason = "scrapped"};
 
-	agent_node_rm(current->agent, name, &order, on_answer, NULL);
+	agent_node_rm(current->agent, name, &order, &by_root);
 	expect(status, part);
 }
 
 static void restore(const char *name, int status, const char *part)
 {
-	agent_node_restore(current->agent, name, on_answer, NULL);
+	agent_node_restore(current->agent, name, &by_root);
 	expect(status, part);
 }
 
@@ -81,12 +81,12 @@ static void test_undrain_when_the_backend_is_unknown_then_the_order_goes(void **
 {
 	node_start(*state, false);
 	order("backend/b/web/10.0.0.1:80");
-	agent_backend_drain(current->agent, "b/web/10.0.0.1:80", true, &by_me, on_answer, NULL);
+	agent_backend_drain(current->agent, "b/web/10.0.0.1:80", true, &by_me, &by_root);
 	expect(-ENOENT, "node b has no backend");
-	agent_backend_drain(current->agent, "b/web/10.0.0.1:80", false, &by_me, on_answer, NULL);
+	agent_backend_drain(current->agent, "b/web/10.0.0.1:80", false, &by_me, &by_root);
 	expect(0, "no longer drained");
 	assert_false(is_ordered("backend/b/web/10.0.0.1:80"));
-	agent_backend_drain(current->agent, "b/web/10.0.0.1:80", false, &by_me, on_answer, NULL);
+	agent_backend_drain(current->agent, "b/web/10.0.0.1:80", false, &by_me, &by_root);
 	expect(-ENOENT, "node b has no backend");
 	node_stop(*state);
 }

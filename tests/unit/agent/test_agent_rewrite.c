@@ -49,7 +49,7 @@ static void add_pair(uint8_t kind, const char *key, const char *before, const ch
 
 static void set_policy(const char *policy, int status, const char *part)
 {
-	agent_service_set(current->agent, "dns", &policy, 1, on_answer, NULL);
+	set_policies(current->agent, "dns", &policy, 1, &by_root);
 	expect(status, part);
 }
 
@@ -69,10 +69,10 @@ static void apply(struct model_declared *want, size_t count, bool is_pruning, in
 	struct agent_changes c;
 
 	fault[0] = 0;
-	assert_int_equal(agent_changes_look(current->agent, &p, &c), 0);
+	agent_changes_look(current->agent, &p, &by_root, &c);
 	assert_true(c.count > 0);
 	if (!c.fault_count) {
-		agent_changes_do(current->agent, &c, on_answer, NULL);
+		agent_changes_do(&c, NULL);
 		expect(status, "");
 	}
 	agent_changes_free(&c);
@@ -113,7 +113,7 @@ static void test_service_when_set_or_applied_then_unknown_fields_stay(void **sta
 	assert_true(dns()->policy.pps == 9 && !dns()->policy.is_rejecting);
 	assert_int_equal(count_in(MODEL_KIND_SERVICE, "dns", UNKNOWN), 2);
 
-	agent_service_rm(current->agent, "dns", on_answer, NULL);
+	agent_service_rm(current->agent, "dns", &by_root);
 	expect(0, "removed");
 	add_service(&d.service, 0, "added");
 	assert_int_equal(count_in(MODEL_KIND_SERVICE, "dns", UNKNOWN), 0);
@@ -129,7 +129,7 @@ static void test_service_when_value_is_unknown_then_changes_are_refused(void **s
 	/* First without a former version in force, then with one. */
 	put(MODEL_KIND_SERVICE, "dns", newer, sizeof(newer) - 1);
 	add_service(&d.service, -EPROTONOSUPPORT, "remove it and add it again");
-	agent_service_rm(current->agent, "dns", on_answer, NULL);
+	agent_service_rm(current->agent, "dns", &by_root);
 	expect(0, "removed");
 	add_service(&d.service, 0, "added");
 	pump();
@@ -173,7 +173,7 @@ static void test_backend_when_changed_then_unknown_fields_and_check_stay(void **
 	add_pair(MODEL_KIND_BACKEND, BACKEND_KEY, "", UNKNOWN);
 	agent_backend_edit(current->agent,
 			   &(struct agent_backend_edit){.spec = BACKEND_KEY, .weight = 7},
-			   on_answer, NULL);
+			   &by_root);
 	expect(0, "weight 7");
 	assert_int_equal(count_in(MODEL_KIND_BACKEND, BACKEND_KEY, "\241w\7"), 1);
 	d.backend.check.rise = 5;
@@ -197,20 +197,20 @@ static void test_filter_and_drain_when_repeated_then_unknown_fields_stay(void **
 	node_ready(*state);
 	assert_int_equal(ip_parse_prefix("192.0.2.0/24", &f.prefix), 0);
 	model_filter_key(&f, key);
-	agent_filter_add(current->agent, &f, on_answer, NULL);
+	agent_filter_add(current->agent, &f, &by_root);
 	expect(0, "denied");
 	add_pair(MODEL_KIND_FILTER, key, "", UNKNOWN);
 	f.verb = DP_FILTER_ALLOW;
-	agent_filter_add(current->agent, &f, on_answer, NULL);
+	agent_filter_add(current->agent, &f, &by_root);
 	expect(0, "allowed");
 	assert_int_equal(count_in(MODEL_KIND_FILTER, key, "\241v\2"), 1);
 	assert_int_equal(count_in(MODEL_KIND_FILTER, key, UNKNOWN), 1);
 
-	agent_drain(current->agent, AGENT_DRAIN_REGION, "r1", true, &order, on_answer, NULL);
+	agent_drain(current->agent, AGENT_DRAIN_REGION, "r1", true, &order, &by_root);
 	expect(0, "is draining");
 	add_pair(MODEL_KIND_OVERRIDE, "region/r1", "", UNKNOWN);
 	order.reason = "second";
-	agent_drain(current->agent, AGENT_DRAIN_REGION, "r1", true, &order, on_answer, NULL);
+	agent_drain(current->agent, AGENT_DRAIN_REGION, "r1", true, &order, &by_root);
 	expect(0, "is draining");
 	assert_int_equal(count_in(MODEL_KIND_OVERRIDE, "region/r1", "second"), 1);
 	assert_int_equal(count_in(MODEL_KIND_OVERRIDE, "region/r1", UNKNOWN), 1);

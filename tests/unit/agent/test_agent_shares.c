@@ -92,7 +92,7 @@ static bool has_problem(enum problem problem)
 
 static void set_policy(const char *name, const char *policy)
 {
-	agent_service_set(current->agent, name, &policy, 1, on_answer, NULL);
+	set_policies(current->agent, name, &policy, 1, &by_root);
 	expect(0, " has ");
 	pass(0);
 }

@@ -68,7 +68,7 @@ static bool is_drained_after(unsigned int seconds)
 static void order(bool is_drained, uint64_t seconds)
 {
 	agent_drain(current->agent, AGENT_DRAIN_NODE, "a", is_drained,
-		    &(struct agent_order){.seconds = seconds}, on_answer, NULL);
+		    &(struct agent_order){.seconds = seconds}, &by_root);
 	expect(0, is_drained ? "is draining" : "is no longer drained");
 }
 

@@ -181,7 +181,7 @@ static void test_events_when_one_of_two_problems_ends_then_not_all_are_resolved(
 	assert_int_equal(problem_events("web (IPv4) has no backend"), 1);
 	assert_int_equal(problem_events("ended after 1.0 s: wrong"), 1);
 	assert_int_equal(problem_events("all problems are resolved"), 0);
-	agent_service_rm(current->agent, "web", on_answer, NULL);
+	agent_service_rm(current->agent, "web", &by_root);
 	expect(0, "");
 	agent_compute(current->agent);
 	second_passes();

@@ -28,82 +28,89 @@ static void fake_on_later(uv_timer_t *t)
 	fake_answer_pending(fake.status, fake.text);
 }
 
-static void fake_verb(agent_cb cb, void *arg)
+static void fake_verb(const struct agent_request *q)
 {
 	fake.verbs++;
-	fake.pending_cb = cb;
-	fake.pending_arg = arg;
+	fake.pending_cb = q->cb;
+	fake.pending_arg = q->arg;
 	if (fake.answer == FAKE_NOW)
 		fake_answer_pending(fake.status, fake.text);
 	else if (fake.answer == FAKE_LATER)
 		uv_timer_start(&fake.later, fake_on_later, 20, 0);
 }
 
-void agent_service_add(struct agent *a, const struct model_service *s, agent_cb cb, void *arg)
+void agent_service_add(struct agent *a, const struct model_service *s,
+		       const struct agent_request *q)
 {
 	(void)a;
 	fake.got_service = *s;
-	fake_verb(cb, arg);
+	fake_verb(q);
 }
 
-void agent_service_rm(struct agent *a, const char *name, agent_cb cb, void *arg)
+void agent_service_rm(struct agent *a, const char *name, const struct agent_request *q)
 {
 	(void)a;
 	snprintf(fake.got_spec, sizeof(fake.got_spec), "%s", name);
-	fake_verb(cb, arg);
+	fake_verb(q);
 }
 
-void agent_backend_add(struct agent *a, const struct model_backend *b, agent_cb cb, void *arg)
+void agent_backend_add(struct agent *a, const struct model_backend *b,
+		       const struct agent_request *q)
 {
 	(void)a;
 	fake.got_backend = *b;
-	fake_verb(cb, arg);
+	fake_verb(q);
 }
 
-int agent_publication_check(struct agent *a, const struct agent_publication *p, struct err *e)
+void agent_publish(struct agent *a, const struct agent_publication *p,
+		   const struct agent_request *q)
 {
-	(void)a;
-	(void)e;
-	fake.got_backend = p->backend;
-	return 0;
+	fake.got_service = p->service;
+	agent_backend_add(a, p->backend, q);
 }
 
-void agent_backend_rm(struct agent *a, const char *spec, agent_cb cb, void *arg)
+void agent_backend_rm(struct agent *a, const char *spec, const struct agent_request *q)
 {
-	agent_service_rm(a, spec, cb, arg);
+	agent_service_rm(a, spec, q);
 }
 
-void agent_backend_edit(struct agent *a, const struct agent_backend_edit *edit, agent_cb cb,
-			void *arg)
+void agent_backend_edit(struct agent *a, const struct agent_backend_edit *edit,
+			const struct agent_request *q)
 {
 	fake.got_weight = edit->weight;
-	agent_service_rm(a, edit->spec, cb, arg);
+	agent_service_rm(a, edit->spec, q);
 }
 
-void agent_service_edit(struct agent *a, const struct agent_service_edit *edit, agent_cb cb,
-			void *arg)
+void agent_service_edit(struct agent *a, const struct agent_service_edit *edit,
+			const struct agent_request *q)
 {
-	if (edit->is_forced)
-		agent_service_rm(a, edit->name, cb, arg);
+	const struct ctl_args *args = edit->arg;
+
+	for (size_t i = 0; i < args->policy.count; i++)
+		snprintf(fake.got_policy[i], sizeof(fake.got_policy[i]), "%.79s",
+			 args->policy.text[i]);
+	fake.got_policies = args->policy.count;
+	if (q->may_move_ports || !(args->has & CTL_SERVICE_LISTS))
+		agent_service_rm(a, edit->name, q);
 	else
-		cb(-EXDEV, "a port moves", arg);
+		q->cb(-EXDEV, "a port moves", q->arg);
 }
 
 void agent_backend_drain(struct agent *a, const char *spec, bool is_drained,
-			 const struct agent_order *order, agent_cb cb, void *arg)
+			 const struct agent_order *order, const struct agent_request *q)
 {
 	fake.got_drain = is_drained;
 	fake.got_seconds = order->seconds;
 	snprintf(fake.got_author, sizeof(fake.got_author), "%s", order->author);
 	snprintf(fake.got_reason, sizeof(fake.got_reason), "%s", order->reason);
-	agent_service_rm(a, spec, cb, arg);
+	agent_service_rm(a, spec, q);
 }
 
 void agent_drain(struct agent *a, enum agent_drain_scope scope, const char *name, bool is_drained,
-		 const struct agent_order *order, agent_cb cb, void *arg)
+		 const struct agent_order *order, const struct agent_request *q)
 {
 	(void)scope;
-	agent_backend_drain(a, name, is_drained, order, cb, arg);
+	agent_backend_drain(a, name, is_drained, order, q);
 }
 
 /* The n-th backend that is asked for has 7 * n TCP flows and n UDP flows, from 0 on. The third one's node does not reply. */
@@ -161,24 +168,24 @@ int agent_drain_progress(struct agent *a, const struct agent_drain_request *requ
 	return 0;
 }
 
-void agent_node_rm(struct agent *a, const char *name, const struct agent_order *order, agent_cb cb,
-		   void *arg)
+void agent_node_rm(struct agent *a, const char *name, const struct agent_order *order,
+		   const struct agent_request *q)
 {
-	agent_backend_drain(a, name, true, order, cb, arg);
+	agent_backend_drain(a, name, true, order, q);
 }
 
 int agent_node_rm_checked(struct agent *a, const char *name, const struct agent_order *order,
-			  agent_cb cb, void *arg, struct err *e)
+			  const struct agent_request *q, struct err *e)
 {
 	(void)e;
-	agent_node_rm(a, name, order, cb, arg);
+	agent_node_rm(a, name, order, q);
 	return 0;
 }
 
-void agent_node_replace(struct agent *a, bool is_forced, agent_cb cb, void *arg)
+void agent_node_replace(struct agent *a, bool is_forced, const struct agent_request *q)
 {
 	(void)is_forced;
-	agent_node_restore(a, "self", cb, arg);
+	agent_node_restore(a, "self", q);
 }
 
 const struct model_node *agent_self(const struct agent *a)
@@ -197,29 +204,49 @@ int agent_endpoint_set(struct agent *a, const struct route_node *n, const struct
 	return err_set(e, -ENOENT, "no tunnel to %s", n->node.name);
 }
 
-void agent_node_restore(struct agent *a, const char *name, agent_cb cb, void *arg)
+void agent_node_restore(struct agent *a, const char *name, const struct agent_request *q)
 {
-	agent_backend_drain(a, name, false, &(struct agent_order){.author = "", .reason = ""}, cb,
-			    arg);
+	agent_backend_drain(a, name, false, &(struct agent_order){.author = "", .reason = ""}, q);
 }
 
-void agent_service_set(struct agent *a, const char *name, const char *const *policy, size_t count,
-		       agent_cb cb, void *arg)
+void agent_container_drain(struct agent *a, const char *name, const struct agent_order *order,
+			   const struct agent_request *q)
 {
-	for (size_t i = 0; i < count; i++)
-		snprintf(fake.got_policy[i], sizeof(fake.got_policy[i]), "%s", policy[i]);
-	fake.got_policies = count;
-	agent_service_rm(a, name, cb, arg);
+	fake.got_drain = order;
+	agent_service_rm(a, name, q);
 }
 
-void agent_filter_add(struct agent *a, const struct model_filter *f, agent_cb cb, void *arg)
+const struct history *agent_change_log(struct agent *a)
+{
+	static const struct history empty;
+
+	(void)a;
+	return &empty;
+}
+
+void agent_undo(struct agent *a, uint32_t id, enum history_type type, const struct agent_request *q)
+{
+	(void)a;
+	(void)type;
+	snprintf(fake.got_spec, sizeof(fake.got_spec), "%08x", id);
+	fake_verb(q);
+}
+
+void agent_resolve(struct agent *a, const struct agent_request *q)
+{
+	(void)a;
+	fake_verb(q);
+}
+
+void agent_filter_add(struct agent *a, const struct model_filter *f, const struct agent_request *q)
 {
 	(void)a;
 	fake.got_filter = *f;
-	fake_verb(cb, arg);
+	fake_verb(q);
 }
 
-void agent_filter_rm(struct agent *a, const struct agent_filter_choice *c, agent_cb cb, void *arg)
+void agent_filter_rm(struct agent *a, const struct agent_filter_choice *c,
+		     const struct agent_request *q)
 {
 	(void)a;
 	memset(&fake.got_filter, 0, sizeof(fake.got_filter));
@@ -227,7 +254,7 @@ void agent_filter_rm(struct agent *a, const struct agent_filter_choice *c, agent
 		fake.got_filter.prefix = *c->prefix;
 	snprintf(fake.got_filter.service, MODEL_NAME_MAX, "%s", c->service ? c->service : "all");
 	snprintf(fake.got_filter.lease.owner, MODEL_OWNER_MAX, "%s", c->owner ? c->owner : "");
-	fake_verb(cb, arg);
+	fake_verb(q);
 }
 
 uint64_t agent_lease_left_ms(const struct agent *a, const struct model_lease *l)
@@ -311,16 +338,16 @@ static bool fake_has(const struct model_declared *d)
 }
 
 /* A service named bad is refused. */
-int agent_changes_look(struct agent *a, const struct agent_apply *p,
-		       struct agent_changes *ret_changes)
+void agent_changes_look(struct agent *a, const struct agent_apply *p, const struct agent_request *q,
+			struct agent_changes *ret_changes)
 {
-	struct agent_changes c = {.one = calloc(p->count + 1, sizeof(*c.one)), .apply = p};
+	struct agent_changes c = {.one = calloc(p->count + 1, sizeof(*c.one)), .request = q};
 
 	(void)a;
-	snprintf(fake.got_author, sizeof(fake.got_author), "%s", p->author);
+	snprintf(fake.got_author, sizeof(fake.got_author), "%s", q->author);
 	fake.got_prune = p->is_pruning;
 	for (size_t i = 0; i < p->count; i++) {
-		const struct model_declared *d = &p->want[i];
+		struct model_declared *d = &p->want[i];
 
 		if (d->kind == MODEL_KIND_SERVICE && !strcmp(d->service.name, "bad")) {
 			c.fault_count++;
@@ -330,14 +357,13 @@ int agent_changes_look(struct agent *a, const struct agent_apply *p,
 		}
 	}
 	*ret_changes = c;
-	return 0;
 }
 
-void agent_changes_do(struct agent *a, struct agent_changes *c, agent_cb cb, void *arg)
+int agent_changes_do(struct agent_changes *c, const char *text)
 {
-	(void)a;
-	(void)c;
-	fake_verb(cb, arg);
+	(void)text;
+	fake_verb(c->request);
+	return 0;
 }
 
 void agent_changes_free(struct agent_changes *c)

@@ -280,8 +280,8 @@ static void test_completion_when_line_is_begun_then_offers_what_fits(void **stat
 		{"edgectl service set dns clo", "closed=on closed=off"},
 		{"edgectl service set dns pps=5 quic=", "on off"},
 		{"edgectl service set dns sp", "spill="},
-		{"edgectl filter add ",
-		 "deny allow --service --why --for --owner --force --json --socket --help"},
+		{"edgectl filter add ", "deny allow --service --why --for --owner --force "
+					"--message --guard --json --socket --help"},
 		{"edgectl filter add deny 192.0.2.0/24 --se", "--service"},
 		{"edgectl filter rm 192.0.2.0/24 --service d", "dns"},
 		{"edgectl route show d", "dns"},

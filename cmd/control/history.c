@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* The methods of the history of changes. docs/reference/json.md describes their results. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cmd/control/internal.h"
+
+#define ID_DIGITS 8
+
+static int parse_id(const struct ctl_args *a, uint32_t *ret_id, struct err *e)
+{
+	uint32_t id = (uint32_t)strtoul(a->change, NULL, 16);
+
+	if ((a->has & CTL_BIT(change)) &&
+	    (!id || strspn(a->change, "0123456789abcdefABCDEF") != ID_DIGITS ||
+	     a->change[ID_DIGITS]))
+		return err_set(e, -EINVAL,
+			       "ID: got '%s', expected 8 hex digits from edgectl history",
+			       a->change);
+	*ret_id = id;
+	return 0;
+}
+
+static void put_value(struct ctl_out *o, const char *key, const char *value)
+{
+	if (value[0])
+		ctl_key_text(o, key, value);
+	else
+		ctl_key_nil(o, key);
+}
+
+static void put_item(struct ctl_out *o, const struct history_item *i)
+{
+	const struct history_subject subject = history_subject_of(i);
+	bool is_conflict = i->role == HISTORY_CONFLICT;
+	char text[HISTORY_TEXT_MAX];
+	struct model_diff d;
+
+	ctl_map(o);
+	ctl_key_text(o, "what", subject.name);
+	put_value(o, "service", subject.service);
+	ctl_key_text(o, "action", is_conflict ? "conflict" : history_item_action(i));
+	ctl_key_text(o, "text", history_item_text(i, text));
+	ctl_key_array(o, "fields");
+	for (history_item_diff(i, &d); model_diff_next(&d);) {
+		if (is_conflict && strcmp(d.name, i->field) != 0)
+			continue;
+		ctl_map(o);
+		ctl_key_text(o, "name", d.name);
+		put_value(o, "old", d.was);
+		put_value(o, "new", d.is);
+		ctl_end(o);
+	}
+	ctl_end(o);
+	ctl_end(o);
+}
+
+/* A drain of a node and a filter for all services concern every service. */
+static bool is_listed(const struct history_item *i, const char *service)
+{
+	struct history_subject subject;
+
+	if (i->role == HISTORY_JOIN || !service[0])
+		return i->role != HISTORY_JOIN;
+	subject = history_subject_of(i);
+	return !subject.service[0] || !strcmp(subject.service, service);
+}
+
+static bool has_listed(const struct history_entry *e, const char *service)
+{
+	for (size_t i = 0; e && i < e->count; i++)
+		if (is_listed(&e->item[i], service))
+			return true;
+	return false;
+}
+
+static void put_entry(struct ctl_out *o, const struct history *h, const struct history_entry *e,
+		      const struct ctl_args *a)
+{
+	static const char *const types[] = {"command", "files", "undo", "revert",
+					    "sequel",  "merge", "kept", "resolved"};
+	const struct history_entry *undo = history_undone_by(h, e),
+				   *awaited = history_awaited(h, e);
+	const struct history_entry *sequel =
+		history_is_undo(e) ? history_note_on(h, e, HISTORY_SEQUEL) : NULL;
+	size_t listed = 0, left_out = e->left_out;
+
+	ctl_map(o);
+	ctl_key_change(o, "id", e->head.id);
+	ctl_key_text(o, "type", e->type <= HISTORY_RESOLVED ? types[e->type] : "other");
+	ctl_key_uint(o, "unix_ms", e->unix_ms);
+	ctl_key_text(o, "user", e->author);
+	ctl_key_text(o, "node", e->node);
+	ctl_key_text(o, "message", e->message);
+	ctl_key_uint_or_nil(o, "guard_s", e->guard_s, e->guard_s);
+	ctl_key_change(o, "refers_to", e->refers);
+	ctl_key_change(o, "undone_by", undo ? undo->head.id : 0);
+	put_value(o, "waits_for", awaited ? awaited->node : "");
+	put_value(o, "failure", sequel && sequel->has_conflicts ? sequel->message : "");
+	ctl_key_array(o, "objects");
+	for (const struct history_item *i = e->item; i < e->item + e->count; i++) {
+		if (!is_listed(i, a->service) || (e->type == HISTORY_SEQUEL && e->has_conflicts))
+			continue;
+		if (a->limit && ++listed > a->limit)
+			left_out++;
+		else
+			put_item(o, i);
+	}
+	ctl_end(o);
+	ctl_key_uint(o, "left_out", left_out);
+	ctl_end(o);
+}
+
+int ctl_change_list(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
+		    struct err *e)
+{
+	const struct history *h = agent_change_log(l->cfg->agent);
+	size_t count = 0;
+	uint32_t id = 0;
+
+	if (parse_id(a, &id, e))
+		return e->code;
+	if (id && !history_find(h, id))
+		return err_set(e, -ENOENT, "there is no change %08x; see edgectl history", id);
+	ctl_key_array(o, "changes");
+	HISTORY_EACH (entry, h) {
+		const struct history_entry *about =
+			entry->count ? entry : history_find(h, entry->refers);
+
+		if (id ? entry->head.id != id
+		       : (entry->count || a->service[0]) && !has_listed(about, a->service))
+			continue;
+		if (++count > a->count && a->count)
+			break;
+		put_entry(o, h, entry, a);
+	}
+	ctl_end(o);
+	ctl_key_bool(o, "has_more", a->count && count > a->count);
+	return 0;
+}
+
+int ctl_change_undo(struct agent *agent, const struct ctl_args *a, const struct agent_request *q,
+		    struct err *e)
+{
+	uint32_t id = 0;
+
+	if (parse_id(a, &id, e))
+		return e->code;
+	agent_undo(agent, id, HISTORY_UNDO, q);
+	return 0;
+}
+
+int ctl_change_resolve(struct agent *agent, const struct ctl_args *a, const struct agent_request *q,
+		       struct err *e)
+{
+	(void)a;
+	(void)e;
+	agent_resolve(agent, q);
+	return 0;
+}
