@@ -65,6 +65,14 @@ static void test_load_when_a_value_is_none_or_has_a_unit_then_understood(void **
 	assert_int_equal(c.floating_timeout_s, 120);
 	assert_int_not_equal(load(LEAST "[edge]\nfloating_timeout = 2h\n", &c, &e), 0);
 	assert_int_not_equal(load(LEAST "[edge]\nfloating_timeout = 0\n", &c, &e), 0);
+	if (load(LEAST "[forwarder]\nmemory = 1G\nflows = 2M\n[monitor]\nlisten = localhost:9\n",
+		 &c, &e))
+		fail_msg("%s", e.text);
+	assert_int_equal(c.sizes.memory_mib, 1024);
+	assert_int_equal(c.sizes.flows, 2000000);
+	assert_true(ip_is_loopback(&c.monitor_addr) && c.monitor_port == 9);
+	assert_int_not_equal(load(LEAST "[forwarder]\nmemory = 1025G\n", &c, &e), 0);
+	assert_int_not_equal(load(LEAST "[forwarder]\nmemory = 64k\n", &c, &e), 0);
 }
 
 static void test_load_when_the_mode_is_appended_then_the_last_counts(void **state)
