@@ -23,7 +23,7 @@ struct route_census route_census_of(const struct route_view *view, uint64_t now_
 	size_t gone = 0;
 
 	for (const struct route_node *n = view->node; n < view->node + view->node_count; n++) {
-		bool is_inside = !strcmp(n->node.region, view->region);
+		bool is_inside = route_is_near(view, n);
 		struct route_count *c = is_inside ? &census.inside : &census.outside;
 
 		if (!route_node_counts(n) || !node_id_cmp(&n->id, &view->self))

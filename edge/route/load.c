@@ -221,7 +221,7 @@ void route_load_visit(const struct route_view *view, const struct route_entry *e
 		struct model_load_context c = all;
 		double weight = 0;
 
-		if (strcmp(route_node_of(view, &e->choice[t.from])->node.region, view->region) != 0)
+		if (!route_is_near(view, route_node_of(view, &e->choice[t.from])))
 			break;
 		c.has_measured |= t.has_measured;
 		c.is_swamped = is_swamped(&t);

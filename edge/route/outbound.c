@@ -102,7 +102,7 @@ static unsigned int merit(const struct route_view *view, const struct route_node
 {
 	return 32u * !route_node_is_gone(n) + 16u * route_node_is_reached(n) +
 	       8u * !node_id_cmp(&n->id, &vip->holder) + 4u * !n->is_edge_drained +
-	       2u * !strcmp(n->node.region, view->region) + !node_id_cmp(&n->id, &view->self);
+	       2u * route_is_near(view, n) + !node_id_cmp(&n->id, &view->self);
 }
 
 static struct route_exit exit_at(const struct route_view *view, const struct model_service *s,

@@ -21,9 +21,9 @@ static bool can_relay(const struct route_node *n)
 static bool is_better(const struct route_view *view, const struct route_node *n,
 		      const struct route_node *best)
 {
-	bool is_near = !strcmp(n->node.region, view->region);
+	bool is_near = route_is_near(view, n);
 
-	if (is_near != !strcmp(best->node.region, view->region))
+	if (is_near != route_is_near(view, best))
 		return is_near;
 	return node_id_cmp(&n->id, &best->id) < 0;
 }

@@ -67,12 +67,22 @@ static void unheld_cb(const struct agent_holder *h, void *arg)
 }
 
 /* The edge may already count such a region as dead, because each node waits for its own pings. */
-static bool has_unheard_region(const struct agent *a)
+static bool has_only_unheard_owners(const struct agent *a, const struct route_entry *en)
 {
-	for (const struct probed *p = a->view->probed; p; p = p->hh.next)
-		if (p->is_region_unheard)
-			return true;
-	return false;
+	const struct route_view *v = &a->world->view;
+
+	for (size_t i = 0; i < en->used_count; i++) {
+		const struct route_node *n = &v->node[v->backend[en->used[i]].node_idx];
+		const struct probed *p = a->view->probed;
+
+		if (route_is_near(v, n))
+			return false;
+		while (p && !(p->is_region_unheard && !strcmp(p->region, n->node.region)))
+			p = p->hh.next;
+		if (!p)
+			return false;
+	}
+	return en->used_count;
 }
 
 static void add_unheld(const struct agent *a, struct problem_list *l)
@@ -80,14 +90,13 @@ static void add_unheld(const struct agent *a, struct problem_list *l)
 	const struct route_view *view = &a->world->view;
 	const struct route_plan *r = a->world->routes;
 	struct unheld u = {view, calloc(view->vip_count + 1, sizeof(bool)), l};
-	bool needs_near_owner = has_unheard_region(a);
 
 	if (!u.is_served)
 		return;
 	for (const struct route_entry *en = r->entry; en < r->entry + r->entry_count; en++) {
 		const struct model_service *s = &view->service[en->service_idx];
 
-		if (needs_near_owner && !en->near_count)
+		if (has_only_unheard_owners(a, en))
 			continue;
 		for (size_t k = 0; route_usable_rows(en) && k < s->vip_count; k++) {
 			const struct route_vip *vip =

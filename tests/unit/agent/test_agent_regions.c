@@ -441,12 +441,13 @@ static void test_vip_when_its_only_region_is_unheard_then_no_edge_is_blamed(void
 	for (size_t i = 0; i < a->world->view.node_count; i++)
 		a->world->node[i].node.has_segment = !a->world->node[i].is_summary;
 	HASH_ADD(hh, a->view->probed, addr, sizeof(peer.addr), &peer);
-	for (int is_unheard = 0; is_unheard < 2; is_unheard++) {
+	for (int row = 0; row < 3; row++) {
 		struct problem_list l = {0};
 
-		peer.is_region_unheard = is_unheard;
+		peer.is_region_unheard = row > 0;
+		strcpy(peer.region, row == 2 ? "sin" : "nyc");
 		agent_segment_problems(a, false, &l);
-		assert_int_equal(l.count, !is_unheard);
+		assert_int_equal(l.count, row != 1);
 		problem_list_clear(&l);
 	}
 	HASH_DEL(a->view->probed, &peer);
