@@ -151,6 +151,8 @@ int ctl_publish(struct agent *agent, const struct ctl_args *a, const struct agen
 		if (ctl_args_read(params, (size_t)(r.p - params), ctl_signature_find("backend.add"),
 				  &backend[i], e))
 			return e->code;
+		if ((backend[i].has & CTL_PROXY) && !a->is_root)
+			return err_set(e, -EACCES, "only root can add or change a proxied backend");
 	}
 	return publish(agent, p, a, backend, q, e);
 }

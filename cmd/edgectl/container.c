@@ -62,7 +62,7 @@ static struct ectl_line backend_line(const struct ectl_line *l, const json_t *sp
 	struct ectl_line one = *l;
 
 	one.command = ectl_find_exact(ectl_backend_commands, l->command->verb);
-	one.args.has |= CTL_BIT(spec);
+	one.args.has = (one.args.has & ~CTL_BIT(name)) | CTL_BIT(spec);
 	snprintf(one.args.spec, sizeof(one.args.spec), "%s",
 		 json_string_value(json_array_get(specs, i)));
 	return one;

@@ -24,7 +24,7 @@ ok 'the old node reads a recorded change' soon shows 'pps = 200' old export
 lab_ctl old service set game pps=300 >/dev/null
 soon shows 'pps = 300' new export
 ok "an undo does not overwrite the old node's later change" shows 'now has pps=300' new undo
-ok 'changes in turn are no conflict' reports_no_problem new '.id == "change_conflict"'
+ok 'changes in turn are no conflict' reports_no_problem new 'test("changes conflict")'
 
 soon lab_ctl new wait --converged
 lab_separate ams nyc

@@ -124,7 +124,7 @@ ok '... also as a further port' says 'in use' ctl publish box tcp/7100 --proxy $
 ok 'the shared address is refused as a target' says 'cannot be*its VIP' ctl publish loop udp/3000 --proxy $VPS
 ok 'another host cannot be outbound' says 'another host' ctl publish far udp/3001 --proxy $BOX --outbound --unit lab-none
 ok 'control: loopback only needs a unit' says 'name it with --unit' ctl publish near tcp/3002:8080 --proxy 127.0.0.1 --outbound
-ok 'a name is refused with an example' says "got 'localhost'*127.0.0.1" ctl publish web tcp/80 --proxy localhost
+ok 'a name is refused with an example' says "got 'camera.lan'*127.0.0.1" ctl publish web tcp/80 --proxy camera.lan
 ok 'the PROXY protocol needs a target' says 'needs --proxy' ctl publish web tcp/80 --proxy-protocol
 for bad in 127.0.0.1 ::1:80 0.0.0.0:80 127.0.0.1:0 '127.0.0.1:80,'; do
 	ok "the target $bad is refused" says 'expected an address' ctl backend add web $HOME4:90 --proxy "$bad"
