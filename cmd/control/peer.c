@@ -127,6 +127,8 @@ struct agent_request ctl_ask_request(struct ctl_ask *ask, const struct ctl_args 
 				  .is_forced = a->force,
 				  .may_move_ports = !strcmp(a->verb, "force")};
 
+	if (a->confirm || a->confirmed)
+		q.on_outage = a->confirmed ? AGENT_OUTAGE_ACCEPT : AGENT_OUTAGE_REFUSE;
 	memcpy(q.author, a->author, sizeof(q.author));
 	memcpy(q.message, a->message, sizeof(q.message));
 	return q;

@@ -154,7 +154,11 @@ static int apply(const struct ectl_line *l, struct ctl_client *c, struct declare
 		*ret_exit = ECTL_REFUSED;
 		return 0;
 	}
-	rc = call(l, c, d, false, digest, &result, e);
+	struct ectl_line again = *l;
+
+	again.args.confirmed = 1; /* the warning has been shown */
+	again.args.has |= ectl_has(result, "warning") ? CTL_BIT(confirmed) : 0;
+	rc = call(&again, c, d, false, digest, &result, e);
 	if (rc)
 		return rc;
 	if (ectl_count(result, "faults")) {

@@ -68,19 +68,11 @@ static struct ectl_line backend_line(const struct ectl_line *l, const json_t *sp
 	return one;
 }
 
-static int change_all(const struct ectl_line *l, struct ctl_client *c, const json_t *specs,
-		      bool is_drain, struct err *e)
+static int change_all(const struct ectl_line *l, struct ctl_client *c, struct err *e)
 {
 	const msgpack_object *result;
-	int rc = 0;
+	int rc = ectl_change_confirmed(l, c, &result, e);
 
-	for (size_t i = 0; i < json_array_size(specs) && is_drain && !rc; i++) {
-		struct ectl_line one = backend_line(l, specs, i);
-
-		rc = ectl_confirm_take_out(&one, c, e);
-	}
-	if (!rc)
-		rc = ectl_change(l, c, l->command->method, &l->args, &result, e);
 	if (!rc && !l->is_json)
 		ectl_show_text(result);
 	return rc;
@@ -98,7 +90,7 @@ static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 	int rc = list_backends(c, l->args.name, specs, e);
 
 	if (!rc)
-		rc = change_all(l, c, specs, is_drain, e);
+		rc = change_all(l, c, e);
 	for (size_t i = 0; i < json_array_size(specs) && is_drain && is_done && !rc; i++) {
 		struct ectl_line one = backend_line(l, specs, i);
 

@@ -230,10 +230,8 @@ static int drain_and_wait(const struct ectl_line *l, struct ctl_client *c, const
 			 .is_region = nodes};
 	char text[ECTL_TEXT_MAX];
 	const msgpack_object *result;
-	int rc = ectl_confirm_take_out(l, c, e);
+	int rc = ectl_change_confirmed(l, c, &result, e);
 
-	if (!rc)
-		rc = ectl_change(l, c, l->command->method, &l->args, &result, e);
 	if (rc)
 		return rc;
 	ectl_text(result, "text", text);

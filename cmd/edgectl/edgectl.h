@@ -225,12 +225,9 @@ bool ectl_says_yes(const char *question);
 /* ---- confirm.c: run() of commands that may leave nobody to serve a service, or to be served; --force asks nothing. */
 int ectl_take_out(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		  struct err *e);
-/* The question of ectl_take_out() alone. 0, or CTL_REFUSED. */
-int ectl_confirm_take_out(const struct ectl_line *l, struct ctl_client *c, struct err *e);
-int ectl_deny(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
-	      struct err *e);
-int ectl_remove_service(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
-			struct err *e);
+/* Makes the change of ectl_take_out(), but does not print its result. */
+int ectl_change_confirmed(const struct ectl_line *l, struct ctl_client *c,
+			  const msgpack_object **ret_result, struct err *e);
 /* For a change that may move a backend's port. A person is asked, and a script needs --force. */
 int ectl_move_ports(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		    struct err *e);

@@ -110,7 +110,7 @@ static int run_undo(const struct ectl_line *l, struct ctl_client *c, enum ectl_e
 		    struct err *e)
 {
 	const msgpack_object *result, *entry = NULL;
-	int rc = ectl_change(l, c, l->command->method, &l->args, &result, e);
+	int rc = ectl_change_confirmed(l, c, &result, e);
 
 	if (rc)
 		return rc;

@@ -197,7 +197,7 @@ const struct ectl_command ectl_service_commands[] = {
 	 .example = "edgectl service rm dns",
 	 .positional = {{"NAME", ECTL_PARAM(name)}},
 	 .option = {ECTL_CHANGE_OPTIONS},
-	 .run = ectl_remove_service,
+	 .run = ectl_take_out,
 	 .show = ectl_show_text},
 	{0},
 };

@@ -69,6 +69,8 @@
 	X(message, TEXT, HISTORY_MESSAGE_MAX)                                                      \
 	X(guard, NUMBER, HISTORY_GUARD_S_MAX)                                                      \
 	X(force, NUMBER, 1)                                                                        \
+	X(confirm, NUMBER, 1)                                                                      \
+	X(confirmed, NUMBER, 1)                                                                    \
 	X(items, VALUE, 0)
 
 /* clang-format off */
@@ -164,7 +166,8 @@ int ctl_args_backend(const struct ctl_args *a, struct model_backend *ret_backend
 #define CTL_PROXY (CTL_BIT(proxy) | CTL_BIT(proxy_protocol))
 /* The parameters of a change that the history records, and of one that can harm a service. */
 #define CTL_RECORDED (CTL_BIT(author) | CTL_BIT(message))
-#define CTL_CHANGE (CTL_RECORDED | CTL_BIT(guard) | CTL_BIT(force))
+#define CTL_CHANGE                                                                                 \
+	(CTL_RECORDED | CTL_BIT(guard) | CTL_BIT(force) | CTL_BIT(confirm) | CTL_BIT(confirmed))
 /* The parameters of service.set other than policies. */
 #define CTL_SERVICE_LISTS                                                                          \
 	(CTL_BIT(vips) | CTL_BIT(ports) | CTL_BIT(add_ports) | CTL_BIT(rm_ports) | CTL_BIT(edges))

@@ -19,6 +19,9 @@ struct agent_receipt {
 	char warning[sizeof(struct err)];
 };
 
+/* What happens if a change takes a service without protect=on off the air. The refusal is -ENETDOWN. */
+enum agent_on_outage { AGENT_OUTAGE_WARN, AGENT_OUTAGE_REFUSE, AGENT_OUTAGE_ACCEPT };
+
 /* Each function that takes a request answers it once: at once if it refuses, and otherwise when the change is on disk. */
 struct agent_request {
 	agent_cb cb; /* NULL: nobody waits, so the store may delay the write */
@@ -26,6 +29,7 @@ struct agent_request {
 	struct agent_receipt *receipt; /* optional; it is filled in before cb runs */
 	char author[MODEL_NAME_MAX], message[HISTORY_MESSAGE_MAX];
 	uint32_t guard_s;
+	enum agent_on_outage on_outage;
 	bool is_root;	     /* only root may direct the relay */
 	bool is_forced;	     /* overrides the policy protect */
 	bool may_move_ports; /* otherwise a command that moves a backend's port gets -EXDEV */

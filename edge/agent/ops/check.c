@@ -92,7 +92,8 @@ static void check_limits(struct agent_changes *c)
 				    "%zu removal%s: the limit is %zu, because %s", removals,
 				    removals == 1 ? "" : "s", shared.room,
 				    agent_ops_del_error(-ENOSPC));
-	if (filters > 0 && (filters += (ssize_t)agent_filters_count(a, NULL, 0)) > DP_FILTER_MAX)
+	if (filters > 0 && filters + HASH_COUNT(a->view->facts) > DP_FILTER_MAX &&
+	    (filters += (ssize_t)agent_filters_count(a, NULL, 0)) > DP_FILTER_MAX)
 		agent_changes_fault(c, SIZE_MAX, -ENOSPC,
 				    "the limit of %u filters is reached: this change needs %zd",
 				    DP_FILTER_MAX, filters);
@@ -134,5 +135,7 @@ int agent_command_check(struct agent_changes *c)
 		    !(w->code == -EXDEV && c->request->may_move_ports))
 			agent_changes_fault(c, c->one[i].want, w->code, "%s", w->text);
 	}
+	if (c->outage.code && c->request->on_outage == AGENT_OUTAGE_REFUSE)
+		agent_changes_fault(c, SIZE_MAX, c->outage.code, "%s", c->outage.text);
 	return c->fault.code;
 }

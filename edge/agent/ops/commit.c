@@ -329,6 +329,7 @@ int agent_changes_do(struct agent_changes *c, const char *text)
 	int err;
 
 	begin_answer(&x, text);
+	agent_protect_note(c, x.text);
 	remove_orders(c);
 	x.write = calloc(c->count + 1, sizeof(*x.write));
 	if (!x.write || c->fault_count || agent_op_begin(a, q)) {

@@ -78,6 +78,8 @@ int agent_command_check(struct agent_changes *c);
 void agent_check_services(struct agent_changes *c);
 void agent_check_backends(struct agent_changes *c);
 void agent_check_outages(struct agent_changes *c);
+/* If the set turns protect on, names a node that does not obey it. */
+void agent_protect_note(const struct agent_changes *c, char text[AGENT_ANSWER_MAX]);
 int agent_shared_ports_check(const struct agent *a, const struct model_service *s, struct err *e);
 bool agent_backend_needs_root(const struct model_backend *was, const struct model_backend *b);
 

@@ -319,7 +319,7 @@ static void write_sequel(struct agent *a, const struct history_entry *undo,
 {
 	/* Whoever has guarded a change on this node has agreed to its revert. */
 	struct agent_request q = {.is_root = undo->type == HISTORY_REVERT && owned->guard_s,
-				  .is_forced = undo->is_forced};
+				  .is_forced = undo->is_forced || undo->type == HISTORY_REVERT};
 	const struct agent_changes empty = {
 		.agent = a, .request = &q, .type = HISTORY_SEQUEL, .refers = undo->head.id};
 	struct undo u = {.set = empty, .history = &a->ops->history};

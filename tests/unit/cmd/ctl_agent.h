@@ -30,6 +30,12 @@ static void fake_on_later(uv_timer_t *t)
 
 static void fake_verb(const struct agent_request *q)
 {
+	if (fake.outage && q->on_outage == AGENT_OUTAGE_REFUSE) {
+		q->cb(-ENETDOWN, fake.outage, q->arg);
+		return;
+	}
+	if (fake.outage && q->on_outage == AGENT_OUTAGE_WARN && !q->is_forced)
+		snprintf(q->receipt->warning, sizeof(q->receipt->warning), "%s", fake.outage);
 	fake.verbs++;
 	fake.pending_cb = q->cb;
 	fake.pending_arg = q->arg;

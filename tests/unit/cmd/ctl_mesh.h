@@ -72,6 +72,7 @@ struct fake {
 	size_t progress_count, progress_asked;
 	bool got_edges[4];
 	unsigned verbs;
+	const char *outage; /* that every change causes, or NULL */
 	/* verify, plan */
 	enum fake_verify { FAKE_VERIFY_ANSWERS, FAKE_VERIFY_DIES, FAKE_VERIFY_HANGS } verify;
 	uint64_t map_writes;

@@ -7,6 +7,7 @@
 
 #define SILENCE_MAX_MS 60000
 #define DENY_ALL "filter add deny 0.0.0.0/0"
+#define OUTAGE "dns will stop"
 #define EDGECTL "\"$EDGECTL\" "
 
 /* Reads from the terminal until the text has appeared. If there is a question on the way, types the reply. Returns whether
@@ -70,7 +71,6 @@ static bool type(const char *line, const char *reply)
 	return is_asked;
 }
 
-/* The last backend of dns is that of a1, in ams. */
 static const char *const asking[] = {"backend drain dns 10.0.0.1:5300",
 				     "backend rm dns 10.0.0.1:5300",
 				     "node drain a1",
@@ -88,6 +88,8 @@ static void test_question_when_typed_at_a_prompt_then_the_reply_decides(void **s
 	must_start();
 	for (size_t i = 0; i < COUNT(asking); i++) {
 		fake.verbs = 0;
+		fake.outage = i + 2 < COUNT(asking) ? OUTAGE
+						    : NULL; /* the last two have other questions */
 		snprintf(line, sizeof(line), EDGECTL "%s", asking[i]);
 		if (!type(line, ""))
 			fail_msg("no question in:\n%s", out);
@@ -96,6 +98,7 @@ static void test_question_when_typed_at_a_prompt_then_the_reply_decides(void **s
 		assert_true(type(line, "y"));
 		must_print("exit=0");
 		assert_int_equal(fake.verbs, 1);
+		assert_null(strstr(strstr(out, "[y/N]"), OUTAGE));
 		snprintf(line, sizeof(line), EDGECTL "%s --force", asking[i]);
 		assert_false(type(line, "n"));
 		must_print("exit=0");
@@ -120,6 +123,7 @@ static void test_question_when_a_script_runs_at_a_terminal_then_none(void **stat
 	char line[256];
 
 	(void)state;
+	fake.outage = OUTAGE;
 	must_start();
 	for (size_t i = 0; i + 2 < COUNT(asking); i++) { /* the last two refuse scripts */
 		for (size_t k = 0; k < COUNT(form); k++) {
@@ -144,10 +148,11 @@ static void test_question_when_the_terminal_is_for_one_command_then_only_apply_a
 	pid_t pid;
 
 	(void)state;
+	fake.outage = OUTAGE;
 	must_start();
 	pid = start_shell("exec " EDGECTL DENY_ALL, &terminal);
 	assert_false(read_until(terminal, "done", "n"));
-	must_print("warning: 0.0.0.0/0 matches every address");
+	must_print("warning: " OUTAGE);
 	end_shell(pid, terminal);
 	pid = start_shell("exec " EDGECTL "apply <(printf '[filter]\\ndeny = 192.0.2.7\\n')",
 			  &terminal);
@@ -162,6 +167,7 @@ static void test_question_when_run_through_sudo_then_the_caller_of_sudo_decides(
 	char sudo[sizeof(fake.path) + 8], line[512];
 
 	(void)state;
+	fake.outage = OUTAGE;
 	must_start();
 	snprintf(sudo, sizeof(sudo), "%s.d", fake.path);
 	snprintf(line, sizeof(line),
