@@ -124,6 +124,7 @@ policy("udp_suspect", "stay")
 policy("on_failure", "", {"reset": "protocol=tcp"})
 policy("reset_after", "", {"30s": "protocol=tcp"})
 policy("host_ports", "", {"take": "vip=shared"})
+policy("protect", "", {"on": "old=none"})
 policy("moves", "", {"on": "protocol=tcp"})
 policy("rows", "251 4099")
 

@@ -18,6 +18,7 @@ import dataclasses
 import signal
 
 import deploys
+import mistakes
 from bans import banned
 from mesh import EDGE, ROUTER
 from steps import added, dead_gateway, deleted, full_queue, joined, killed, link, mode
@@ -330,6 +331,16 @@ fault("check-fails", "", mode("sick"), needs=CHECKED, **CLOSES)
 DEPLOYS = dict(needs=f"{CHECKED} {ALONE}", script=deploys.run, is_change=True)
 fault("deploys", "", **DEPLOYS)
 fault("deploys-two-protocols", "", ports=(PORT, OTHER_PROTOCOL), **DEPLOYS)
+
+# ---- Mistakes by an operator
+
+edge_fault("closed-and-undone", "edge", mistakes.undone(), needs="old=none")
+UNDONE = dict(needs=f"old=none {SPARE}", ends=True, **CLOSES)
+fault("removed-and-undone", "", mistakes.removal_undone(), **UNDONE)
+fault("refused", "", mistakes.refused(), needs=f"protect=on old=none {ALONE}")
+fault("guard-keeps", "", script=mistakes.guarded_tuning, needs=f"old=none {ALONE}")
+GUARDED = dict(needs=f"old=none rate!=rare {ALONE}", extra_s=mistakes.BASELINE_S)
+fault("guard-reverts", "", script=mistakes.guarded_mistake, **GUARDED)
 
 # ---- Calm runs
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 """The faults of tunnels and machines. Each strikes all services of a round at once."""
 
+import mistakes
 import paths
 import series
 from faults import DETOUR_S, INTERNET, Fault
@@ -130,6 +131,7 @@ for name, damage in {
     path_fault(name, damage, **WITH_BYPASS)
     path_fault(f"{name}-without-bypass", damage, needs=f"regions=2 {LOCAL}")
 
+path_fault("split-changes", script=mistakes.split_changes, needs=f"regions=2 {LOCAL}")
 path_fault("cut-relay-restarted", CUT, paths.relays_restarted(), **WITH_BYPASS)
 # The routes return up to 2.5 s after the undrain.
 # With hash=source, the clients of the drained period stay in the distant region.

@@ -40,7 +40,7 @@ def flapping(backend, command):
 
 @step
 def region_drained(backend, *options):
-    backend.mesh.ctl(EDGE, "region", "drain", HOME, *options)
+    backend.mesh.ctl(EDGE, "region", "drain", HOME, "--force", *options)
     yield
     backend.mesh.ctl(EDGE, "region", "undrain", HOME)
 

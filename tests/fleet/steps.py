@@ -65,7 +65,7 @@ def started(backend, **settings):
 
 @step
 def ordered(backend, change, reverse):
-    backend.ctl(*change.split())
+    backend.ctl(*change.split(), "--force")
     yield
     backend.ctl(*reverse.split())
 
