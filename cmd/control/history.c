@@ -3,10 +3,16 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "cmd/control/internal.h"
+#include "edge/model/privacy.h"
 
 #define ID_DIGITS 8
+#define MINUTE_MS 60000
+#define MARKS_PER_TOPIC 2000 /* objects; twice as many as the status page has services */
+#define MARKS_OF_BANS 100
+#define MARKS_IN_A_ROW 4 /* objects of one entry and one service */
 
 static int parse_id(const struct ctl_args *a, uint32_t *ret_id, struct err *e)
 {
@@ -75,16 +81,10 @@ static bool has_listed(const struct history_entry *e, const char *service)
 	return false;
 }
 
-static void put_entry(struct ctl_out *o, const struct history *h, const struct history_entry *e,
-		      const struct ctl_args *a)
+static void begin_entry(struct ctl_out *o, const struct history_entry *e)
 {
 	static const char *const types[] = {"command", "files", "undo", "revert",
 					    "sequel",  "merge", "kept", "resolved"};
-	const struct history_entry *undo = history_undone_by(h, e),
-				   *awaited = history_awaited(h, e);
-	const struct history_entry *sequel =
-		history_is_undo(e) ? history_note_on(h, e, HISTORY_SEQUEL) : NULL;
-	size_t listed = 0, left_out = e->left_out;
 
 	ctl_map(o);
 	ctl_key_change(o, "id", e->head.id);
@@ -93,6 +93,18 @@ static void put_entry(struct ctl_out *o, const struct history *h, const struct h
 	ctl_key_text(o, "user", e->author);
 	ctl_key_text(o, "node", e->node);
 	ctl_key_text(o, "message", e->message);
+}
+
+static void put_entry(struct ctl_out *o, const struct history *h, const struct history_entry *e,
+		      const struct ctl_args *a)
+{
+	const struct history_entry *undo = history_undone_by(h, e),
+				   *awaited = history_awaited(h, e);
+	const struct history_entry *sequel =
+		history_is_undo(e) ? history_note_on(h, e, HISTORY_SEQUEL) : NULL;
+	size_t listed = 0, left_out = e->left_out;
+
+	begin_entry(o, e);
 	ctl_key_uint_or_nil(o, "guard_s", e->guard_s, e->guard_s);
 	ctl_key_change(o, "refers_to", e->refers);
 	ctl_key_change(o, "undone_by", undo ? undo->head.id : 0);
@@ -112,6 +124,104 @@ static void put_entry(struct ctl_out *o, const struct history *h, const struct h
 	ctl_end(o);
 }
 
+/* ---- marks: the writes of the last hour, as far as the status page may show them */
+
+struct marks {
+	size_t of_topic[HISTORY_TOPICS], of_bans;
+	bool has_more;
+};
+
+static void put_marked_item(struct ctl_out *o, const struct history_item *i,
+			    const struct history_subject *subject)
+{
+	struct model_diff d;
+
+	ctl_map(o);
+	/* The name of a ban contains a client's address. */
+	ctl_key_text(o, "what", i->kind == MODEL_KIND_LEASE ? NULL : subject->name);
+	ctl_key_text(o, "service", subject->service);
+	ctl_key_text(o, "action", history_item_action(i));
+	ctl_key_array(o, "fields");
+	for (history_item_diff(i, &d); model_diff_next(&d);) {
+		ctl_array(o);
+		ctl_text(o, d.name);
+		if (model_field_is_public(i->kind, d.name)) {
+			ctl_text(o, d.was);
+			ctl_text(o, d.is);
+		}
+		ctl_end(o);
+	}
+	ctl_end(o);
+	ctl_end(o);
+}
+
+static void begin_mark(struct ctl_out *o, const struct history_entry *e, uint64_t minutes_ago)
+{
+	begin_entry(o, e);
+	ctl_key_uint(o, "minutes_ago", minutes_ago);
+	ctl_key_array(o, "objects");
+}
+
+static void put_mark(struct ctl_out *o, const struct history_entry *e, uint64_t minutes_ago,
+		     struct marks *m)
+{
+	struct history_subject subject, last = {0};
+	size_t writes = 0, listed = 0, in_a_row = 0;
+
+	for (const struct history_item *i = e->item; i < e->item + e->count; i++) {
+		bool is_ban = i->kind == MODEL_KIND_LEASE;
+		size_t *used = is_ban ? &m->of_bans : &m->of_topic[e->head.topic];
+
+		if (i->role != HISTORY_WRITE)
+			continue;
+		writes++;
+		if (*used >= (is_ban ? MARKS_OF_BANS : MARKS_PER_TOPIC)) {
+			m->has_more = true;
+			continue;
+		}
+		subject = history_subject_of(i);
+		in_a_row = !strcmp(subject.service, last.service) ? in_a_row + 1 : 1;
+		last = subject;
+		if (in_a_row > MARKS_IN_A_ROW)
+			continue;
+		if (!listed++)
+			begin_mark(o, e, minutes_ago);
+		put_marked_item(o, i, &subject);
+		++*used;
+	}
+	if (!listed)
+		return;
+	ctl_end(o);
+	ctl_key_uint(o, "left_out", e->left_out + writes - listed);
+	ctl_end(o);
+}
+
+static int list_marks(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
+		      struct err *e)
+{
+	const struct history *h = agent_change_log(l->cfg->agent);
+	/* The minutes of the graphs follow the loop's clock. */
+	uint64_t minute_end_unix_ms = l->unix_ms + MINUTE_MS - 1 - l->now_ms % MINUTE_MS;
+	struct marks m = {0};
+
+	if (strcmp(a->verb, "marks") != 0 || a->has != CTL_BIT(verb))
+		return err_set(e, -EINVAL, "verb: got '%s', expected marks and no other parameter",
+			       a->verb);
+	ctl_key_array(o, "changes");
+	HISTORY_EACH (entry, h) {
+		uint64_t minutes_ago =
+			(minute_end_unix_ms - MIN(entry->unix_ms, l->unix_ms)) / MINUTE_MS;
+
+		if (minutes_ago < AGENT_HISTORY_MINUTES)
+			put_mark(o, entry, minutes_ago, &m);
+	}
+	ctl_end(o);
+	ctl_key_bool(o, "has_more", m.has_more);
+	return 0;
+}
+
+/* ---- the methods */
+
 int ctl_change_list(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
 		    struct err *e)
 {
@@ -119,6 +229,8 @@ int ctl_change_list(const struct ctl_look *l, const struct ctl_args *a, struct c
 	size_t count = 0;
 	uint32_t id = 0;
 
+	if (a->has & CTL_BIT(verb))
+		return list_marks(l, a, o, e);
 	if (parse_id(a, &id, e))
 		return e->code;
 	if (id && !history_find(h, id))

@@ -41,6 +41,7 @@ static struct page {
 	{.path = "/status.json", .type = "application/json", .make = pages_status},
 	{.path = "/events.json", .type = "application/json", .make = pages_events},
 	{.path = "/history.json", .type = "application/json", .make = pages_history},
+	{.path = "/changes.json", .type = "application/json", .make = pages_changes},
 };
 
 /* ---- responses */
@@ -130,9 +131,10 @@ static enum MHD_Result answer(struct MHD_Connection *c, const char *url)
 		return pages[i].response ? MHD_queue_response(c, pages[i].code, pages[i].response)
 					 : MHD_NO;
 	}
-	return refuse(c, MHD_HTTP_NOT_FOUND,
-		      "Not found. The available paths are /, /metrics, /status.json, /history.json "
-		      "and /events.json.\n");
+	return refuse(
+		c, MHD_HTTP_NOT_FOUND,
+		"Not found. The available paths are /, /metrics, /status.json, /history.json, "
+		"/changes.json and /events.json.\n");
 }
 
 static int connection_fd(struct MHD_Connection *c)

@@ -88,12 +88,11 @@ int pages_status(const struct pages_source *source, char **ret_text, size_t *ret
 	return rc;
 }
 
-static int print_result(const struct pages_source *source, const char *method, uint64_t count,
-			char **ret_text, size_t *ret_len, struct err *e)
+static int print_result(const struct pages_source *source, const char *method,
+			const struct ctl_args *a, char **ret_text, size_t *ret_len, struct err *e)
 {
-	const struct ctl_args a = {.has = CTL_BIT(count), .count = count};
 	json_t *j = NULL;
-	int rc = ask_all(source, &method, 1, &a, &j, e);
+	int rc = ask_all(source, &method, 1, a, &j, e);
 
 	if (!rc)
 		rc = print(j, ret_text, ret_len, e);
@@ -103,11 +102,34 @@ static int print_result(const struct pages_source *source, const char *method, u
 
 int pages_events(const struct pages_source *source, char **ret_text, size_t *ret_len, struct err *e)
 {
-	return print_result(source, "events", PAGES_EVENTS, ret_text, ret_len, e);
+	const struct ctl_args a = {.has = CTL_BIT(count), .count = PAGES_EVENTS};
+	const char *method = "events";
+	json_t *j = NULL;
+	int rc = ask_all(source, &method, 1, &a, &j, e);
+	json_t *events = json_object_get(j, "events");
+
+	/* These events have private values. pages_changes() has the public ones. */
+	for (size_t i = json_array_size(events); i--;)
+		if (!strcmp(ctl_text_of(json_array_get(events, i), "kind"), "change"))
+			json_array_remove(events, i);
+	if (!rc)
+		rc = print(j, ret_text, ret_len, e);
+	json_decref(j);
+	return rc;
 }
 
 int pages_history(const struct pages_source *source, char **ret_text, size_t *ret_len,
 		  struct err *e)
 {
-	return print_result(source, "history", VIEW_SERVICES, ret_text, ret_len, e);
+	const struct ctl_args a = {.has = CTL_BIT(count), .count = VIEW_SERVICES};
+
+	return print_result(source, "history", &a, ret_text, ret_len, e);
+}
+
+int pages_changes(const struct pages_source *source, char **ret_text, size_t *ret_len,
+		  struct err *e)
+{
+	const struct ctl_args a = {.has = CTL_BIT(verb), .verb = "marks"};
+
+	return print_result(source, "change.list", &a, ret_text, ret_len, e);
 }

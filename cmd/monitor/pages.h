@@ -28,5 +28,7 @@ int pages_events(const struct pages_source *source, char **ret_text, size_t *ret
 		 struct err *e);
 int pages_history(const struct pages_source *source, char **ret_text, size_t *ret_len,
 		  struct err *e);
+int pages_changes(const struct pages_source *source, char **ret_text, size_t *ret_len,
+		  struct err *e);
 
 #endif

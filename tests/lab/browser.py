@@ -3,6 +3,8 @@
 """browser.py URL PROFILE STEP...: opens a page in Chromium and runs the steps in order.
 
   width N     resizes the window
+  scheme NAME prefers the light or the dark colour scheme
+  enter JS    focuses the element, and presses Enter
   until JS    repeats the expression until it is true
   print JS    prints the value of the expression
   shot FILE   saves a screenshot
@@ -64,6 +66,14 @@ class Browser:
     def width(self, pixels):
         size = dict(width=int(pixels), height=1000, deviceScaleFactor=1, mobile=False)
         self.call("Emulation.setDeviceMetricsOverride", **size)
+
+    def scheme(self, name):
+        feature = dict(name="prefers-color-scheme", value=name)
+        self.call("Emulation.setEmulatedMedia", features=[feature])
+
+    def enter(self, element):
+        self.evaluate(f"{element}.focus()")
+        self.call("Input.dispatchKeyEvent", type="keyDown", key="Enter", text="\r")
 
     def until(self, expression):
         while not self.evaluate(f"!!({expression})"):

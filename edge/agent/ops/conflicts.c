@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "edge/agent/ops/ops.h"
+#include "edge/model/privacy.h"
 
 /* Two nodes may merge at the same time and choose different values. Only one of their records stays. */
 static bool is_in_effect(const struct agent *a, const struct history_item *conflict)
@@ -35,9 +36,13 @@ static void add_problem(struct problem_list *l, const struct history_entry *e,
 	for (size_t k = 0; k < l->count; k++)
 		if (l->entry[k].id == PROBLEM_CHANGE_CONFLICT && !strcmp(l->entry[k].item, item))
 			return;
+	/* The status page shows problems, and the message of a sequel may quote any value. */
 	if (e->type == HISTORY_SEQUEL)
-		snprintf(text, sizeof(text), "node %s could not carry out the undo %08x: %s",
-			 e->node, e->refers, e->message);
+		snprintf(text, sizeof(text), "node %s could not carry out the undo %08x", e->node,
+			 e->refers);
+	else if (i->field[0] && !model_field_is_public(i->kind, i->field))
+		snprintf(text, sizeof(text), "the field '%.24s' of change %08x was discarded",
+			 i->field, i->loser_id);
 	else
 		history_item_text(i, text);
 	problem_add(l, PROBLEM_CHANGE_CONFLICT,

@@ -100,6 +100,25 @@ ok 'it runs in its sandbox' sandboxed 1
 ok 'slow clients do not block /metrics' nsenter --net="/run/netns/$ns" tests/lab/slow_http.py 7947 200 curl -fsS -m 20 -o /dev/null $url/metrics
 ok 'status --check: well' check 0 'well: 1 node, *' 1
 
+ctl() { "$OUT/edgectl" --socket "$dir/run/n$1.sock" "${@:2}"; } # NODE ARG...
+changes() { get $url/changes.json | jq -e "$1"; }               # EXPRESSION
+{
+	ctl 1 service add web --vip 198.51.100.7 --port tcp/80
+	ctl 1 filter add deny 192.0.2.0/24 --why private-note
+	for i in {1..101}; do ctl 1 filter add deny "203.0.113.$i" --for 1h; done
+	ctl 1 backend add web 10.66.0.1:8080
+	ctl 1 backend set n1/web/10.66.0.1:8080 --weight 7 --check http:path=/private-token
+} >/dev/null
+ok 'a change has its public values, and only the names of other fields' \
+	lab_wait 'the change' 15 changes '.changes[0] | .minutes_ago < 2 and .objects[0].fields == [["weight", "100", "7"], ["check"]]'
+ok 'bans have their own limit' changes '.has_more and ([.changes[].objects[].what] | length == 104 and .[-2] == "filter * 192.0.2.0/24")'
+is_discreet() { get "$url/$1" >"$dir/body" && grep -q "$2" "$dir/body" && ! grep -Eq 'private-[a-z]*|203\.0\.113' "$dir/body"; } # PATH PATTERN
+for path in changes.json events.json status.json; do
+	ok "/$path reveals no check, note or banned address" lab_wait "$path" 12 is_discreet $path 10.66.0.1:8080
+done
+ctl 1 backend rm n1/web/10.66.0.1:8080 >/dev/null
+ctl 1 service rm web --force >/dev/null
+
 was=$(monitors 1)
 kill -9 "$was"
 again() { [ -n "$(monitors 1)" ] && [ "$(monitors 1)" != "$was" ] && code 200 $url/metrics; }
@@ -131,6 +150,14 @@ end 2 USR1
 start 2 'listen = off'
 ok 'off' lab_wait 'edged' 10 check 1 '*' 2
 ok '... is off' is "$(monitors 2)" ''
+
+# Each node writes the same filter while the other is down.
+soon ctl 2 filter add deny 192.0.2.0/25 --why private-two >/dev/null
+end 2 USR1
+start 1
+soon ctl 1 filter add deny 192.0.2.0/25 --why private-one >/dev/null
+start 2 'listen = off'
+ok 'a conflict reveals no note' lab_wait 'the conflict' 30 is_discreet status.json change_conflict
 trap - EXIT
 cleanup
 LAB_NODES=()

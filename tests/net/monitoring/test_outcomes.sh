@@ -72,7 +72,7 @@ browse() {
 		print 'document.querySelectorAll("summary").forEach(e => e.click())' \
 		until 'document.querySelectorAll(".backends li").length === 3' \
 		print '[...document.querySelectorAll("details")].map(d => d.innerText.replace(/\s+/g, " ") + " bars:" +
-			[...d.querySelectorAll("path")].filter(p => p.getBoundingClientRect().height).map(p => p.classList)).join("\n")' \
+			[...d.querySelectorAll("path:not(.change)")].filter(p => p.getBoundingClientRect().height).map(p => p.classList)).join("\n")' \
 		print '"width " + document.documentElement.scrollWidth' >"$LAB_DIR/page.txt"
 }
 ok 'the page runs without errors' browse
@@ -83,6 +83,27 @@ ok 'it draws the answered share and the reply times' has "$page" '^shop .* bars:
 ok '... and unanswered flows' has "$page" '^log .* bars:unanswered$'
 ok '... and nothing for an idle service' has "$page" '^local [^%]* 100 % of new flows: weight 100 bars:$'
 ok 'it fits a phone' has "$page" '^width 360$'
+
+# ---- changes on the page
+lab_ctl fra-2 service set shop pps=90000 --message '<img src=x> sale' >/dev/null
+lab_ctl fra-2 filter add deny 203.0.113.9 --for 1h --service shop >/dev/null
+soon prints 203.0.113.9 fra-1 history shop
+browse_changes() {
+	local colour='"mark " + getComputedStyle(shop.querySelector(".change")).stroke'
+	lab_in fra-1 tests/lab/browser.py $URL/ "$LAB_DIR/chromium" width 1100 \
+		until 'window.shop = document.querySelector("details:has(.ban)")' enter shop.firstChild \
+		until 'shop.querySelector(".changes li")' \
+		print '[...shop.querySelectorAll(".changes li")].map((e, i) => i + " " + e.innerText.replace(/\s+/g, " ")).join("\n")' \
+		print '"graphs " + [...shop.querySelectorAll(".change")].filter(p => p.getBBox().x > 50).length' \
+		scheme light print "$colour" scheme dark print "$colour" >"$LAB_DIR/page.txt"
+}
+ok 'the keyboard opens the changes of a service' browse_changes
+page=$(<"$LAB_DIR/page.txt")
+ok 'both graphs have marks in their last minutes' has "$page" '^graphs 2$'
+ok 'a change has its time, user, message and values, and precedes the bans' \
+	has "$page" '^0 .* min ago, [0-9:. ]+ .*uid 0.* on fra-2: <img src=x> sale changed service shop, pps \(default\) → 90000'
+ok 'the changes of other services are absent' lacks "$page" 'service log'
+ok 'the marks follow the colour scheme' is "$(grep ^mark <<<"$page" | sort -u | wc -l)" 2
 
 # ---- clients
 stream() { # NAME ADDRESS PORT: one flow of at most 100 packets a second
