@@ -10,6 +10,8 @@
 
 #include "edge/maps/cpu_pulses.h"
 
+#define PREFETCH_SLOTS 8
+
 struct signals {
 	struct ring_buffer *ring;
 	const struct dp_pulse *pulse;
@@ -56,12 +58,23 @@ uint32_t signals_slot_count(const struct signals *s)
 	return s->slot_count;
 }
 
+/* Every tick reads these fields of all slots in order. They lie too far apart for the CPU's own prefetcher. */
+static inline __attribute__((always_inline)) void prefetch(const struct dp_pulse *p)
+{
+	__builtin_prefetch(&p->cpus);
+	__builtin_prefetch(&p->outcomes.confirmed);
+	__builtin_prefetch(p->signs);
+	__builtin_prefetch(&p->limit.full);
+}
+
 const struct dp_pulse *signals_pulse(struct signals *s, uint32_t slot)
 {
 	static const struct dp_pulse idle;
 
 	if (slot >= s->slot_count)
 		return &idle;
+	if (slot + PREFETCH_SLOTS < s->slot_count)
+		prefetch(&s->pulse[slot + PREFETCH_SLOTS]);
 	if (!s->pulse[slot].cpus)
 		return &s->pulse[slot];
 	s->sum = s->pulse[slot];
