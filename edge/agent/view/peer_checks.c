@@ -336,8 +336,11 @@ static bool has_sibling(const struct agent *a, const struct route_backend *b)
 static void want_all(struct agent *a, bool is_checked, peer_probe_cb write_cb)
 {
 	const struct route_view *v = &a->world->view;
+	bool has_headless = false;
 
-	for (size_t i = 0; i < v->backend_count; i++) {
+	for (size_t i = 0; i < v->node_count; i++)
+		has_headless |= v->node[i].state == GOSSIP_HEADLESS;
+	for (size_t i = 0; has_headless && i < v->backend_count; i++) {
 		const struct route_backend *b = &v->backend[i];
 		const struct route_node *owner = &v->node[b->node_idx];
 		size_t alive;
