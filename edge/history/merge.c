@@ -9,9 +9,22 @@
 /* A step with both marks is common to the two sides. */
 enum { CURRENT = 1, LOST = 2 };
 
-/* Marks a version and its ancestors. Returns the newest of them that has no write in the history. */
+/* The merge has found nothing to write, so the version is older than its join. */
+static bool is_late_join(const struct history_step *s)
+{
+	const struct history_entry *e = s->entry;
+
+	for (size_t i = 0; s->item->role == HISTORY_JOIN && i < e->count; i++)
+		if (e->item[i].role == HISTORY_WRITE &&
+		    history_is_same_object(&e->item[i], s->item))
+			return false;
+	return s->item->role == HISTORY_JOIN;
+}
+
+/* Marks a version and its ancestors. Returns the newest of them that has no write in the history.
+ * `order` is that of the entry which is based on the version. */
 /* NOLINTNEXTLINE(misc-no-recursion): each level marks a step, and HISTORY_STEPS_MAX bounds those */
-static uint64_t mark(struct history_merge *m, uint64_t version, uint8_t side)
+static uint64_t mark(struct history_merge *m, uint64_t version, uint64_t order, uint8_t side)
 {
 	bool has_write = false;
 	uint64_t gap = 0;
@@ -22,13 +35,16 @@ static uint64_t mark(struct history_merge *m, uint64_t version, uint8_t side)
 		struct history_step *s = &m->step[at];
 		uint64_t below;
 
-		has_write |= s->item->role == HISTORY_WRITE;
-		if (s->marks & side)
+		has_write |= s->item->role != HISTORY_JOIN;
+		/* A join can be added to a version that another node has already replaced. */
+		if (s->marks & side || (s->entry->head.order > order && is_late_join(s)))
 			continue;
 		s->marks |= side;
-		below = mark(m, s->item->base, side);
+		below = mark(m, s->item->base, s->entry->head.order, side);
 		gap = MAX(gap, below);
 	}
+	if (!has_write && side == CURRENT)
+		m->known_after = MAX(m->known_after, order);
 	return has_write ? gap : MAX(gap, version);
 }
 
@@ -56,7 +72,7 @@ void history_merge_begin(struct history_merge *m)
 		m->step += m->count - HISTORY_STEPS_MAX;
 		m->count = HISTORY_STEPS_MAX;
 	}
-	m->known_from = mark(m, history_lineage(m->value, m->version), CURRENT);
+	m->known_from = mark(m, history_lineage(m->value, m->version), UINT64_MAX, CURRENT);
 	m->is_doubtful = m->known_from == m->version && predates_history(m);
 	if (m->is_doubtful)
 		m->known_from = m->step->item->base;
@@ -69,13 +85,15 @@ static bool is_command(const struct history_step *s)
 
 const struct history_step *history_merge_next(struct history_merge *m, bool *ret_is_complete)
 {
-	for (size_t i = m->count; i-- > 0 && m->step[i].item->version > m->known_from;) {
+	for (size_t i = m->count; i-- > 0;) {
 		const struct history_step *s = &m->step[i];
 
 		/* The record of a newer write is still on its way. */
 		if (s->marks || !is_command(s) || s->item->version > m->version)
 			continue;
-		*ret_is_complete = mark(m, s->item->version, LOST) == m->known_from;
+		if (s->item->version <= m->known_from && s->entry->head.order <= m->known_after)
+			continue;
+		*ret_is_complete = mark(m, s->item->version, UINT64_MAX, LOST) == m->known_from;
 		return s;
 	}
 	return NULL;
@@ -83,8 +101,7 @@ const struct history_step *history_merge_next(struct history_merge *m, bool *ret
 
 /* The commands that have set a field on only one of the two sides. */
 struct setters {
-	const struct history_step *first_lost, *last_lost;
-	bool has_current;
+	const struct history_step *first_lost, *last_lost, *first_current;
 };
 
 static struct setters setters_of(const struct history_merge *m, const char *field)
@@ -95,8 +112,9 @@ static struct setters setters_of(const struct history_merge *m, const char *fiel
 		if ((s->marks != LOST && s->marks != CURRENT) || !is_command(s) ||
 		    !history_item_sets(s->item, field))
 			continue;
-		found.has_current |= s->marks == CURRENT;
-		if (s->marks == LOST) {
+		if (s->marks == CURRENT) {
+			found.first_current = found.first_current ?: s;
+		} else {
 			found.first_lost = found.first_lost ?: s;
 			found.last_lost = s;
 		}
@@ -104,15 +122,21 @@ static struct setters setters_of(const struct history_merge *m, const char *fiel
 	return found;
 }
 
-/* The comparison of values notices the writes of older releases, which are not in the history. */
-static bool is_uncontested(const struct setters *by, const struct model_diff *d)
+static bool has_replaced(const struct history_step *s, const char *field, const char *value)
 {
-	struct model_diff first;
+	struct model_diff d;
 
-	if (!by->first_lost || by->has_current)
-		return false;
-	history_item_diff(by->first_lost->item, &first);
-	return !strcmp(model_field_value(&first.before, d->name), d->was);
+	history_item_diff(s->item, &d);
+	return !strcmp(model_field_value(&d.before, field), value);
+}
+
+/* The comparison of values notices the writes of older releases, which are not in the history. */
+static bool is_uncontested(const struct history_merge *m, const struct setters *by,
+			   const struct model_diff *d)
+{
+	return by->first_lost && !by->first_current &&
+	       by->first_lost->item->version > m->known_from &&
+	       has_replaced(by->first_lost, d->name, d->was);
 }
 
 static void report(struct history_merge *m, const struct history_step *lost, const char *field)
@@ -154,10 +178,11 @@ static void merge_fields(struct history_merge *m, const struct history_step *los
 	while (model_diff_next(&d)) {
 		struct setters by = setters_of(m, d.name);
 
-		if (can_merge && is_uncontested(&by, &d))
+		if (can_merge && is_uncontested(m, &by, &d))
 			field[count++] = d.name;
 		else if (by.first_lost || wanted->kind != MODEL_KIND_SERVICE ||
-			 (!is_complete && !by.has_current))
+			 (!is_complete &&
+			  !(by.first_current && has_replaced(by.first_current, d.name, d.is))))
 			report(m, lost, d.name);
 	}
 	/* Some fields are valid only together, such as a TCP port and syn_pps. */

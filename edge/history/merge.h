@@ -27,8 +27,9 @@ struct history_merge {
 	void (*item_cb)(const struct history_item *item, void *arg);
 	void *arg;
 	/* Results. */
-	uint64_t known_from; /* the history cannot tell whether older versions are included */
-	bool is_doubtful;    /* the lost writes may have been replaced on purpose */
+	uint64_t known_from;  /* the history cannot tell whether older versions are included */
+	uint64_t known_after; /* unless their entries have a higher order than this */
+	bool is_doubtful;     /* the lost writes may have been replaced on purpose */
 	bool is_changed;
 };
 
