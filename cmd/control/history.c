@@ -67,8 +67,10 @@ static bool is_listed(const struct history_item *i, const char *service)
 {
 	struct history_subject subject;
 
-	if (i->role == HISTORY_JOIN || !service[0])
-		return i->role != HISTORY_JOIN;
+	if (i->role != HISTORY_WRITE && i->role != HISTORY_CONFLICT)
+		return false;
+	if (!service[0])
+		return true;
 	subject = history_subject_of(i);
 	return !subject.service[0] || !strcmp(subject.service, service);
 }

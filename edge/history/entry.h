@@ -34,6 +34,7 @@ enum history_role {
 	HISTORY_WRITE,	  /* `version` replaced `base` */
 	HISTORY_JOIN,	  /* `version` has also taken `base` into account */
 	HISTORY_CONFLICT, /* the value of `field` in `was` has lost against that in `is` */
+	HISTORY_REWRITE,  /* `version` repeats the value of `base`, after a refused change */
 };
 
 struct history_item {

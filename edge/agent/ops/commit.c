@@ -189,7 +189,7 @@ static void describe_result(const struct agent *a, struct history_item *item)
 		return;
 	const struct model_bytes value = {r.value, r.value_len};
 
-	if (item->role != HISTORY_JOIN)
+	if (item->role == HISTORY_WRITE || item->role == HISTORY_CONFLICT)
 		item->is = value;
 	if (agent_kind_merges(item->kind))
 		item->version = history_lineage(model_object_decode(item->kind, value, &room),
@@ -238,12 +238,36 @@ static int record_history(struct commit *x)
 		return 0;
 	const char *why = err == -E2BIG ? "it has too many objects" : agent_record_error(err);
 
-	/* Otherwise a node that cannot write the history can still manage its backends. */
-	if (q->guard_s || !x->count)
+	/* A removed node can still manage its backends, and a full table can still be emptied. */
+	if (q->guard_s || !x->count || (err != -E2BIG && err != -EPERM && err != -ENOSPC))
 		return err_set(&c->fault, err, "the change cannot be recorded in the history: %s",
 			       why);
 	agent_answer_add(x->text, "; this change cannot be undone: %s", why);
 	return 0;
+}
+
+/* A restored record has a new version, which can replace a concurrent write. The history must show where that version comes from. */
+static void take_all_back(const struct commit *x)
+{
+	struct agent *a = x->set->agent;
+	const struct agent_request q = {.author = "edged"};
+	struct agent_changes c = {.agent = a, .request = &q, .type = HISTORY_MERGE};
+
+	for (size_t i = x->count; i-- > 0;) {
+		const struct write *w = &x->write[i];
+		struct history_item item = {.role = HISTORY_REWRITE,
+					    .kind = w->one->kind,
+					    .key = w->one->key,
+					    .field = "",
+					    .base = w->base};
+
+		take_back(a, w);
+		describe_result(a, &item);
+		if (item.version != item.base)
+			agent_change_note(&c, &item);
+	}
+	(void)agent_history_write(&c, c.note, c.note_count); /* the table may be full */
+	agent_changes_free(&c);
 }
 
 /* ---- removed backends */
@@ -338,13 +362,12 @@ int agent_changes_do(struct agent_changes *c, const char *text)
 		return err_set(&c->fault, -ENOMEM, "out of memory");
 	}
 	err = write_all(&x) ?: record_history(&x);
+	if (err)
+		take_all_back(&x);
 	while (x.count--) {
 		const struct write *w = &x.write[x.count];
 
-		if (err)
-			take_back(a, w);
-		else
-			agent_op_store(a, w->one->kind, w->one->key);
+		agent_op_store(a, w->one->kind, w->one->key);
 		rblob_put(w->before);
 	}
 	free(x.write);

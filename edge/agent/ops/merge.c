@@ -102,7 +102,8 @@ static size_t list_steps(const struct history *h, struct history_step **ret_step
 
 	HISTORY_EACH (e, h) {
 		for (const struct history_item *i = e->item; i < e->item + e->count; i++) {
-			if (!e->is_trusted || i->role > HISTORY_JOIN || !agent_kind_merges(i->kind))
+			if (!e->is_trusted || i->role == HISTORY_CONFLICT ||
+			    i->role > HISTORY_REWRITE || !agent_kind_merges(i->kind))
 				continue;
 			if (!ARRAY_GROW(ret_step, count, &room))
 				return 0;

@@ -53,11 +53,12 @@ int agent_op_begin(struct agent *a, const struct agent_request *q)
 	return 0;
 }
 
-/* The records are in one transaction, so the answer waits for only one of them. */
+/* The records are in one transaction, so the answer waits for only one of them. An entry of the history is stored at
+ * once even if nobody waits, because a crash would leave a gap in the history. */
 void agent_op_store(struct agent *a, uint8_t kind, const char *key)
 {
 	struct agent_op *op = TAILQ_LAST(&a->ops->pending, agent_ops);
-	bool is_awaited = op->cb && op->waits == 1;
+	bool is_awaited = (op->cb || kind == MODEL_KIND_HISTORY) && op->waits == 1;
 	struct record r;
 	int err = gossip_core_get_latest(a->core, kind, key, &r)
 			  ? store_write_record(a->store, &r, is_awaited ? end_wait : NULL, op)
@@ -85,8 +86,10 @@ void agent_ops_cancel(struct agent *a)
 	while ((op = TAILQ_FIRST(&a->ops->pending))) {
 		TAILQ_REMOVE(&a->ops->pending, op, link);
 		op->agent = NULL;
-		op->cb(-ECANCELED,
-		       "this edged is stopping; the change may or may not have been made", op->arg);
+		if (op->cb)
+			op->cb(-ECANCELED,
+			       "this edged is stopping; the change may or may not have been made",
+			       op->arg);
 	}
 }
 
