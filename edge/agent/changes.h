@@ -140,9 +140,10 @@ struct agent_changes {
 	const struct agent_request *request;
 	struct agent_change_one *one, **by_key;
 	size_t count, room;
-	size_t fault_count; /* a set with a fault cannot be done */
-	struct err fault;   /* the first one */
-	struct err outage;  /* the set takes a service off the air, and may do so */
+	size_t fault_count;   /* a set with a fault cannot be done */
+	struct err fault;     /* the first one */
+	struct err outage;    /* the set takes a service off the air, and may do so */
+	bool is_former_state; /* an undo may restore backends and filters that fit no service */
 	/* Optional. `want` is SIZE_MAX for a fault of the whole set. */
 	void (*fault_cb)(size_t want, const char *text, void *arg);
 	void *fault_arg;

@@ -10,7 +10,7 @@ static void check_filter(struct agent_changes *c, const struct agent_change_one 
 {
 	const char *service = one->is->filter.service;
 
-	if (service[0] && !agent_service_after(c, service))
+	if (service[0] && !c->is_former_state && !agent_service_after(c, service))
 		agent_changes_fault(c, one->want, -ENOENT, "there is no service %s", service);
 }
 

@@ -221,14 +221,15 @@ static int check_backend(const struct agent_changes *c, struct claims *claims,
 	if (!c->request->is_root && agent_backend_needs_root(was.backend, b))
 		return err_set(e, -EACCES, "only root can add or change a proxied backend");
 	for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
-		if (breaks(a, rules[i], was, is, e))
+		if (!(c->is_former_state && !b->proxy[0] && rules[i] == check_fit) &&
+		    breaks(a, rules[i], was, is, e))
 			return e->code;
 	if (check_claims(c, claims, one, e))
 		return e->code;
 	if ((!was.backend || strcmp(was.backend->watch, b->watch) != 0) &&
 	    watch_complete(b->watch, e))
 		return e->code;
-	if (!was.backend)
+	if (!was.backend && is.service)
 		(void)agent_relay_port_check(a, is, &one->warning);
 	else if (was.service && is.service)
 		(void)agent_ports_check(a->cfg.self.name, was, is, &one->warning);
@@ -255,7 +256,7 @@ static void check_dependants(struct agent_changes *c)
 		if (b->container.engine &&
 		    !model_service_has_family(is.service, ip_is_v4(&b->addr) ? 4 : 6))
 			continue;
-		if (model_backend_fits(b, is.service, &e) ||
+		if ((!c->is_former_state && model_backend_fits(b, is.service, &e)) ||
 		    breaks(c->agent, check_proxy, was, is, &e)) {
 			agent_changes_fault(c, s->want, e.code, "%s", e.text);
 			s->is_rebound = false; /* one fault for each service is enough */

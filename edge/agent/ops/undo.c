@@ -251,6 +251,22 @@ static void check_dependants(struct undo *u, const struct history_entry *undone)
 	}
 }
 
+/* No later command that is still in effect has changed a service or a backend. */
+static bool is_last_change(const struct history *h, const struct history_entry *undone)
+{
+	for (const struct history_entry *e = history_next(h, NULL); e != undone;
+	     e = history_next(h, e)) {
+		bool matters = false;
+
+		for (size_t i = 0; e->type <= HISTORY_FILES && i < e->count; i++)
+			matters |= e->item[i].kind == MODEL_KIND_SERVICE ||
+				   e->item[i].kind == MODEL_KIND_BACKEND;
+		if (matters && !history_undone_by(h, e))
+			return false;
+	}
+	return true;
+}
+
 static const struct history_entry *choose(const struct history *h, uint32_t id, struct err *err)
 {
 	const struct history_entry *e = id ? history_find(h, id) : history_next(h, NULL);
@@ -296,6 +312,7 @@ void agent_undo(struct agent *a, uint32_t id, enum history_type type, const stru
 		return;
 	}
 	u.set.refers = e->head.id;
+	u.set.is_former_state = is_last_change(u.history, e);
 	if (node_id_cmp(&e->writer, &a->self) && !agent_may_lease(a, &a->self))
 		agent_changes_fault(&u.set, SIZE_MAX, -EPERM, "%s", agent_record_error(-EPERM));
 	undo_items(&u, e, false);
@@ -330,6 +347,7 @@ static void write_sequel(struct agent *a, const struct history_entry *undo,
 	bool is_overdue = agent_now_ms(a) >= (undo->heard_ms ?: a->opened_ms) + SEQUEL_MS;
 
 	memcpy(q.author, undo->author, sizeof(q.author));
+	u.set.is_former_state = is_overdue && is_last_change(u.history, owned);
 	undo_items(&u, owned, true);
 	if (agent_command_check(&u.set) && is_overdue) {
 		snprintf(q.message, sizeof(q.message), "%s", u.set.fault.text);
