@@ -40,6 +40,9 @@ static void add_problem(struct problem_list *l, const struct history_entry *e,
 	if (e->type == HISTORY_SEQUEL)
 		snprintf(text, sizeof(text), "node %s could not carry out the undo %08x", e->node,
 			 e->refers);
+	else if (e->message[0])
+		snprintf(text, sizeof(text), "change %08x is not in effect: %s", i->loser_id,
+			 e->message);
 	else if (i->field[0] && !model_field_is_public(i->kind, i->field))
 		snprintf(text, sizeof(text), "the field '%.24s' of change %08x was discarded",
 			 i->field, i->loser_id);

@@ -12,7 +12,8 @@
 
 #define EVENTS_PER_ENTRY 8
 #define FILE_ITEMS_MAX 100 /* a change of services.d cannot be undone, so a sample is enough */
-#define SPARE_PARTS 256 /* expired records wait for reuse, because a deletion costs a tombstone */
+#define SPARE_PARTS 256	 /* expired records wait for reuse, because a deletion costs a tombstone */
+#define RETURNED_MS 5000 /* for so long after its arrival, an entry of an earlier run is checked */
 #define DELETIONS_PER_TICK 32
 #define TOMBSTONES_MAX 1024 /* the other three quarters are left for operators' removals */
 
@@ -188,10 +189,75 @@ int agent_history_note(struct agent *a, enum history_type type, uint32_t refers,
 	return agent_commit(&c, "");
 }
 
+/* ---- changes that this node had sent, but not stored, when it crashed */
+
+static bool is_unstored(const struct agent *a, const struct history_item *i)
+{
+	const struct history_entry *e;
+	struct record r = {0};
+
+	if (i->kind != MODEL_KIND_BACKEND ||
+	    history_last_write(&a->ops->history, i, NULL, &a->self, &e) != i)
+		return false;
+	if (!gossip_core_get_record(a->core, &a->self, i->kind, i->key, &r))
+		return i->is.len;
+	return r.value_len == i->was.len && !memcmp(r.value, i->was.data, r.value_len);
+}
+
+static bool is_reported(const struct history *h, const struct history_entry *lost)
+{
+	HISTORY_EACH (e, h)
+		if (e->has_conflicts && e->refers == lost->head.id &&
+		    e->item->kind == MODEL_KIND_BACKEND)
+			return true;
+	return false;
+}
+
+static void note_unstored(struct agent_changes *c, const struct history_item *i)
+{
+	struct model_diff d;
+
+	history_item_diff(i, &d);
+	if (model_diff_next(&d))
+		agent_change_note(c, &(struct history_item){.role = HISTORY_CONFLICT,
+							    .kind = i->kind,
+							    .key = i->key,
+							    .field = i->is.len ? d.name : "",
+							    .was = i->is,
+							    .loser_id = c->refers});
+}
+
+/* The other nodes return the entry and its shared records. The backends are lost, because a start publishes the stored ones. */
+static void report_unstored(struct agent *a)
+{
+	const struct agent_request q = {
+		.author = "edged", .message = "its node stopped before it had stored the change"};
+	struct agent_changes c = {.agent = a, .request = &q, .type = HISTORY_MERGE};
+	uint64_t now_ms = agent_now_ms(a),
+		 opened_unix_ms = agent_unix_ms() - (now_ms - a->opened_ms);
+	const struct history *h = agent_change_log(a);
+
+	for (const struct history_entry *e = history_next(h, NULL); e && !c.note_count;
+	     e = history_next(h, e)) {
+		if (!e->heard_ms || e->heard_ms + RETURNED_MS < now_ms ||
+		    e->unix_ms >= opened_unix_ms || node_id_cmp(&e->writer, &a->self) ||
+		    is_reported(h, e))
+			continue;
+		c.refers = e->head.id;
+		for (const struct history_item *i = e->item; i < e->item + e->count; i++)
+			if (is_unstored(a, i))
+				note_unstored(&c, i);
+	}
+	if (c.note_count)
+		(void)agent_commit(&c, ""); /* the next tick tries again */
+}
+
 void agent_history_tick(struct agent *a)
 {
 	struct gossip_shared shared;
 
+	if (!a->cfg.has_lost_records)
+		report_unstored(a);
 	if (a->ops->history.expired_parts <= SPARE_PARTS || gossip_core_is_recalling(a->core))
 		return;
 	struct spare_keys keys = {.agent = a, .wanted = DELETIONS_PER_TICK, .takes_orphans = true};
