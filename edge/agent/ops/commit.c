@@ -246,6 +246,18 @@ static int record_history(struct commit *x)
 	return 0;
 }
 
+/* A timed filter is void without its clock, which agent_lease_begin() has written before the set. */
+static void store_one(struct agent *a, const struct agent_change_one *one)
+{
+	char key[MODEL_KEY_MAX];
+
+	agent_op_store(a, one->kind, one->key);
+	if (one->kind != MODEL_KIND_LEASE || !one->is || !one->is->filter.lease.duration_ms)
+		return;
+	snprintf(key, sizeof(key), "%016llx", (unsigned long long)one->is->filter.lease.clock_id);
+	agent_op_store(a, MODEL_KIND_CLOCK, key);
+}
+
 /* A restored record has a new version, which can replace a concurrent write. The history must show where that version comes from. */
 static void take_all_back(const struct commit *x)
 {
@@ -367,7 +379,7 @@ int agent_changes_do(struct agent_changes *c, const char *text)
 	while (x.count--) {
 		const struct write *w = &x.write[x.count];
 
-		agent_op_store(a, w->one->kind, w->one->key);
+		store_one(a, w->one);
 		rblob_put(w->before);
 	}
 	free(x.write);
