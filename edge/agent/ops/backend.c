@@ -84,7 +84,6 @@ int agent_backend_find(struct agent *a, const char *spec, struct agent_named *re
 {
 	const struct route_view *view = &a->world->view;
 	const struct route_backend *has;
-	struct route_walk walk;
 	struct agent_named n = {0};
 	struct model_backend b = {0};
 
@@ -100,14 +99,15 @@ int agent_backend_find(struct agent *a, const char *spec, struct agent_named *re
 				       "this node has no backend %s; see edgectl backend list",
 				       n.key);
 	}
-	route_walk_begin(&walk, a->world->routes, view, b.service);
-	while ((has = route_walk_next(&walk)))
-		if (has->backend.port == b.port && ip_equal(&has->backend.addr, &b.addr) &&
-		    !strcmp(view->node[has->node_idx].node.name, n.node))
-			break;
-	ret_named->other = has;
-	if (has)
+	/* The routes leave out the backends of a removed service, so this searches the view. */
+	for (has = view->backend; has < view->backend + view->backend_count; has++) {
+		if (has->backend.port != b.port || !ip_equal(&has->backend.addr, &b.addr) ||
+		    strcmp(has->backend.service, b.service) != 0 ||
+		    strcmp(view->node[has->node_idx].node.name, n.node) != 0)
+			continue;
+		ret_named->other = has;
 		return 0;
+	}
 	return err_set(e, -ENOENT, "node %s has no backend %s; see edgectl backend list", n.node,
 		       n.key);
 }

@@ -35,7 +35,10 @@ static void check_weight_order(struct agent_changes *c, const struct agent_chang
 	struct agent_named n;
 	struct err e = {0};
 
-	if (!agent_backend_find(a, one->key + strlen(AGENT_ORDER_PREFIX), &n, &e)) {
+	if (!one->is->weight_order.weight || one->is->weight_order.weight > MODEL_WEIGHT_MAX) {
+		err_set(&e, -EINVAL, "weight %u: expected 1 to %d", one->is->weight_order.weight,
+			MODEL_WEIGHT_MAX);
+	} else if (!agent_backend_find(a, one->key + strlen(AGENT_ORDER_PREFIX), &n, &e)) {
 		d.backend = n.own ? n.own->model : route_backend_model(n.other);
 		d.backend.weight = one->is->weight_order.weight;
 		(void)agent_room_check(a, n.own ? &a->self : &a->world->node[n.other->node_idx].id,
