@@ -212,6 +212,11 @@ sim: $(OUT)/tests/sim/test_nemesis $(OUT)/tests/sim/test_records
 	$(Q)SEEDS=$(SEEDS) FIRST=$(or $(FIRST),1) $(OUT)/tests/sim/test_nemesis
 	$(Q)SEEDS=$(SEEDS) FIRST=$(or $(FIRST),1) $(OUT)/tests/sim/test_records
 
+.PHONY: sim-changes
+sim-changes: ## random commands, crashes and partitions on three agents: SEEDS seeds from FIRST on, or one SEED (STORY=1 prints each step)
+sim-changes: $(OUT)/tests/unit/agent/test_agent_changes
+	$(Q)SEEDS=$(SEEDS) FIRST=$(or $(FIRST),1) $<
+
 sim-cuts: ## partial, one-way and flapping cuts between regions, with and without summaries: NODES (1000), CUT_S (600), SEED (1)
 sim-cuts: $(OUT)/tests/sim/test_cuts
 	$(Q)T='test_cut_*' NODES=$(or $(NODES),1000) CUT_S=$(or $(CUT_S),600) SEED=$(or $(SEED),1) $<
@@ -316,6 +321,7 @@ $(OUT)/tests/unit/%: $(OUT)/tests/unit/%.o $(TEST_LIB) $(GOSSIP_LIB) $(OUT)/libe
 	$(LINK) $(CMOCKA) $(TEST_LIBS)
 $(OUT)/tests/unit/agent/test_agent_health: TEST_LIBS = -Wl,--wrap=signals_pulse,--wrap=agent_put
 $(OUT)/tests/unit/agent/test_agent_poison: TEST_LIBS = -Wl,--wrap=route_compute_from
+$(addprefix $(OUT)/tests/unit/agent/test_agent_,changes history): TEST_LIBS = -Wl,--wrap=agent_unix_ms,--wrap=agent_log
 $(OUT)/tests/unit/cmd/test_watchdog: TEST_LIBS = -Wl,--wrap=pthread_cond_timedwait
 $(OUT)/tests/unit/cmd/test_monitor_sandbox: TEST_LIBS = -lseccomp
 $(OUT)/tests/sim/%: $(OUT)/tests/sim/%.o $(SIM_LIB) $(TEST_LIB) $(GOSSIP_LIB) $(OUT)/libedge.a

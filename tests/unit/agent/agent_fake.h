@@ -30,6 +30,7 @@
 
 struct node {
 	struct writers *writers;
+	uint8_t index; /* 0 is node a at 10.80.0.1, 1 is node b at 10.80.0.2 */
 	char dir[64];
 	uv_loop_t uv;
 	struct node_key *key;
@@ -134,7 +135,7 @@ static int sign(void *arg, const uint8_t *msg, size_t len, uint8_t sig[NODE_SIG_
 
 static void node_start(struct node *n, bool has_forwarder)
 {
-	struct gossip_config g = {.name = "a",
+	struct gossip_config g = {.name = {(char)('a' + n->index)},
 				  .region = "r1",
 				  .has_forwarder = has_forwarder,
 				  .boot_nonce = 7,
@@ -161,15 +162,16 @@ static void node_start(struct node *n, bool has_forwarder)
 	node_key_pub(n->key, g.pub);
 	g.signer = signer = node_key_signer(n->key);
 	g.signer.sign = sign;
-	if (n->writers) /* this node is their first */
-		writers_guard(n->writers, &n->writers->id[0], &g.signer);
+	if (n->writers) /* this node's id is at its index */
+		writers_guard(n->writers, &n->writers->id[n->index], &g.signer);
 	g.generation = ++n->generation;
 	c.trial_limits = n->trial_limits;
 	g.has_lost_records = c.has_lost_records = n->has_lost_records;
 	assert_int_equal(inet_pton(AF_INET6, "::ffff:10.80.0.1", g.addr.ip), 1);
+	g.addr.ip[15] += n->index;
 	g.addr.port = 7946;
 	assert_int_equal(gossip_core_new(&g, now_ms, &n->core, &e), 0);
-	snprintf(c.self.name, sizeof(c.self.name), "a");
+	snprintf(c.self.name, sizeof(c.self.name), "%s", g.name);
 	snprintf(c.self.region, sizeof(c.self.region), "r1");
 	memcpy(c.self.mesh_addr.b, g.addr.ip, 16);
 #ifdef FAKE_STATE_DIR
@@ -211,7 +213,7 @@ static void node_stop(struct node *n)
 	node_key_free(n->key);
 }
 
-static int setup(void **state)
+static inline int setup(void **state)
 {
 	struct node *n = calloc(1, sizeof(*n));
 
@@ -233,7 +235,7 @@ static int remove_one(const char *path, const struct stat *st, int flag, struct 
 	return remove(path);
 }
 
-static int teardown(void **state)
+static inline int teardown(void **state)
 {
 	struct node *n = *state;
 

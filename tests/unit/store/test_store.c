@@ -406,6 +406,29 @@ static void test_callback_when_it_writes_then_queued(void **state)
 	close_store(s);
 }
 
+static void test_group_when_larger_than_a_batch_then_one_transaction(void **state)
+{
+	struct store *s = open_store(false);
+	struct store_status st;
+	struct ack first = {0};
+	char key[16];
+
+	(void)state;
+	store_group_begin(s);
+	for (unsigned int i = 1; i <= 5000; i++) {
+		snprintf(key, sizeof(key), "k%u", i);
+		put(s, record_of(OWN, 1, key, 10, i, "x"), i == 1 ? &first : NULL);
+	}
+	assert_false(is_writing());
+	store_group_end(s);
+	WAIT(first.count);
+	store_get_status(s, &st);
+	assert_int_equal(st.commits, 1);
+	assert_int_equal(st.queued, 0);
+	assert_int_equal(count_rows("SELECT count(*) FROM record"), 5000);
+	close_store(s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -421,6 +444,7 @@ int main(void)
 		STORE_TEST(test_callbacks_when_many_then_in_order_and_after_the_commit),
 		STORE_TEST(test_queue_when_full_then_refused_and_replacing_goes_on),
 		STORE_TEST(test_callback_when_it_writes_then_queued),
+		STORE_TEST(test_group_when_larger_than_a_batch_then_one_transaction),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
