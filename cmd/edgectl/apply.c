@@ -247,8 +247,7 @@ static void show_leftovers(const msgpack_object *r)
 	write_items(f, r, "leftovers");
 	fclose(f);
 	puts("\n# apply would refuse the following, because their service is removed, is shadowed "
-	     "or does not "
-	     "fit:");
+	     "or does not fit:");
 	for (char *line = strtok_r(ectl_need(text), "\n", &at); line;
 	     line = strtok_r(NULL, "\n", &at))
 		printf("# %s\n", line);

@@ -375,12 +375,14 @@ int model_weight_order_encode(const struct model_weight_order *o, uint8_t *buf, 
 {
 	struct model_packer p;
 
-	model_pack_begin(&p, buf, cap, 3u + (o->seen_weight != 0));
+	model_pack_begin(&p, buf, cap, 3u + (o->seen_weight != 0) + (o->seen_change != 0));
 	model_pack_key_uint(&p, "i", o->id);
 	model_pack_key_uint(&p, "t", o->token);
 	model_pack_key_uint(&p, "w", o->weight);
 	if (o->seen_weight)
 		model_pack_key_uint(&p, "s", o->seen_weight);
+	if (o->seen_change)
+		model_pack_key_uint(&p, "c", o->seen_change);
 	return model_pack_end(&p);
 }
 
@@ -391,6 +393,7 @@ int model_weight_order_decode(const uint8_t *buf, size_t len, struct model_weigh
 		MODEL_UINT("i", o.id, UINT32_MAX, MODEL_REQUIRED),
 		MODEL_UINT("t", o.token, TOKEN_MAX, MODEL_REQUIRED),
 		MODEL_UINT("w", o.weight, MODEL_WEIGHT_MAX),
+		MODEL_UINT("c", o.seen_change, UINT32_MAX),
 		MODEL_UINT("s", o.seen_weight, MODEL_WEIGHT_MAX),
 		{0},
 	};

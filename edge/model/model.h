@@ -353,6 +353,7 @@ struct model_weight_order {
 	uint32_t id, token;
 	uint16_t weight;
 	uint16_t seen_weight; /* that the ordering node knew; 0 = unknown */
+	uint32_t seen_change; /* the id of the last local change of the weight that it knew */
 };
 
 struct model_seed {

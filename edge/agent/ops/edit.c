@@ -38,11 +38,15 @@ struct model_backend agent_named_model(const struct agent *a, const struct agent
 void agent_change_weight(struct agent_changes *c, const struct agent_named *n, uint16_t weight)
 {
 	const struct model_backend b = agent_named_model(c->agent, n);
-	const struct model_declared d = {.kind = MODEL_KIND_WEIGHT,
-					 .weight_order = {.id = 1 + randombytes_uniform(UINT32_MAX),
-							  .token = b.token,
-							  .weight = weight,
-							  .seen_weight = b.weight}};
+	const struct node_id *owner =
+		n->own ? &c->agent->self : &c->agent->world->node[n->other->node_idx].id;
+	const struct model_declared d = {
+		.kind = MODEL_KIND_WEIGHT,
+		.weight_order = {.id = 1 + randombytes_uniform(UINT32_MAX),
+				 .token = b.token,
+				 .weight = weight,
+				 .seen_weight = b.weight,
+				 .seen_change = agent_weight_setter(c->agent, owner, n->key)}};
 	char key[AGENT_ORDER_KEY_MAX];
 
 	agent_order_key(n->node, n->key, key);
@@ -77,33 +81,6 @@ void agent_weight_set(struct model_backend *b, uint16_t weight)
 	b->weight = weight;
 }
 
-/* Records a conflict if the order has replaced a weight that an operator set here, and that the ordering node had not seen. */
-static void report_unseen(struct agent *a, const char *key, const struct model_backend *was,
-			  const struct model_weight_order *order)
-{
-	struct history_item conflict = {.role = HISTORY_CONFLICT,
-					.kind = MODEL_KIND_BACKEND,
-					.key = key,
-					.field = "weight"};
-	const struct agent_request q = {.author = "edged"};
-	struct agent_changes c = {.agent = a, .request = &q, .type = HISTORY_MERGE};
-	const struct history_entry *e;
-	const struct history_item *last;
-	struct model_declared set;
-
-	if (!order->seen_weight || was->weight == order->seen_weight ||
-	    was->weight == order->weight)
-		return;
-	last = history_last_write(&a->ops->history, &conflict, "weight", &a->self, &e);
-	if (!last || !last->was.len || !model_object_decode(last->kind, last->is, &set) ||
-	    set.backend.weight_order != was->weight_order)
-		return;
-	conflict.was = last->is;
-	conflict.loser_id = c.refers = e->head.id;
-	agent_change_note(&c, &conflict);
-	agent_commit(&c, "");
-}
-
 void agent_weight_orders(struct agent *a)
 {
 	bool has_written = false;
@@ -129,7 +106,7 @@ void agent_weight_orders(struct agent *a)
 			a->ops->are_weights_obeyed = false;
 			continue;
 		}
-		report_unseen(a, o->key, &was, &order);
+		agent_report_unseen_weight(a, o->key, &was, &order);
 		has_written = true;
 	}
 	if (has_written)

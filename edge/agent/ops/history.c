@@ -13,8 +13,6 @@
 #define EVENTS_PER_ENTRY 8
 #define FILE_ITEMS_MAX 100 /* a change of services.d cannot be undone, so a sample is enough */
 #define SPARE_PARTS 256 /* expired records wait for reuse, because a deletion costs a tombstone */
-#define RETURNED_MS                                                                                \
-	5000 /* for so long after its arrival, an entry can reveal a lost backend change */
 #define DELETIONS_PER_TICK 32
 #define TOMBSTONES_MAX 1024 /* the other three quarters are left for operators' removals */
 
@@ -190,151 +188,11 @@ int agent_history_note(struct agent *a, enum history_type type, uint32_t refers,
 	return agent_commit(&c, "");
 }
 
-/* ---- changes that this node had sent, but not stored, when it crashed */
-
-static bool is_unstored(const struct agent *a, const struct history_item *i)
-{
-	const struct history_entry *e;
-	struct record r = {0};
-
-	if (i->kind != MODEL_KIND_BACKEND ||
-	    history_last_write(&a->ops->history, i, NULL, &a->self, &e) != i)
-		return false;
-	if (!gossip_core_get_record(a->core, &a->self, i->kind, i->key, &r))
-		return i->is.len;
-	return r.value_len == i->was.len && !memcmp(r.value, i->was.data, r.value_len);
-}
-
-static bool is_reported(const struct history *h, const struct history_entry *lost)
-{
-	HISTORY_EACH (e, h)
-		if (e->has_conflicts && e->refers == lost->head.id &&
-		    e->item->kind == MODEL_KIND_BACKEND)
-			return true;
-	return false;
-}
-
-static void note_unstored(struct agent_changes *c, const struct history_item *i)
-{
-	struct model_diff d;
-
-	history_item_diff(i, &d);
-	if (model_diff_next(&d))
-		agent_change_note(c, &(struct history_item){.role = HISTORY_CONFLICT,
-							    .kind = i->kind,
-							    .key = i->key,
-							    .field = i->is.len ? d.name : "",
-							    .was = i->is,
-							    .loser_id = c->refers});
-}
-
-/* The other nodes return the entry and its shared records. The backends are lost, because a start publishes the stored ones. */
-static void report_unstored(struct agent *a)
-{
-	const struct agent_request q = {
-		.author = "edged", .message = "its node stopped before it had stored the change"};
-	struct agent_changes c = {.agent = a, .request = &q, .type = HISTORY_MERGE};
-	uint64_t now_ms = agent_now_ms(a),
-		 opened_unix_ms = agent_unix_ms() - (now_ms - a->opened_ms);
-	const struct history *h = agent_change_log(a);
-
-	for (const struct history_entry *e = history_next(h, NULL); e && !c.note_count;
-	     e = history_next(h, e)) {
-		if (!e->heard_ms || e->heard_ms + RETURNED_MS < now_ms ||
-		    e->unix_ms >= opened_unix_ms || node_id_cmp(&e->writer, &a->self) ||
-		    is_reported(h, e))
-			continue;
-		c.refers = e->head.id;
-		for (const struct history_item *i = e->item; i < e->item + e->count; i++)
-			if (is_unstored(a, i))
-				note_unstored(&c, i);
-	}
-	if (c.note_count)
-		(void)agent_commit(&c, ""); /* the next tick tries again */
-}
-
-/* ---- weights that were ordered while this node removed their backend */
-
-/* Finds the removed backend that has not obeyed the order, unless a later order has replaced that one. */
-static bool find_missed(const struct agent *a, const struct history_item *order, const char *key,
-			struct model_declared *ret_wanted)
-{
-	const struct own_backend *own = agent_own_find(a, key);
-	struct model_declared o, was;
-	bool is_found = false;
-
-	if (!model_object_decode(order->kind, order->is, &o) ||
-	    (own && own->model.token == o.weight_order.token))
-		return false;
-	HISTORY_EACH (e, &a->ops->history) {
-		for (const struct history_item *i = e->item; i < e->item + e->count; i++) {
-			if (i->role == HISTORY_WRITE && i->base == order->version &&
-			    history_is_same_object(i, order))
-				return false;
-			if (i->kind != MODEL_KIND_BACKEND || i->role != HISTORY_WRITE ||
-			    i->is.len || node_id_cmp(&e->writer, &a->self) ||
-			    strcmp(i->key, key) != 0 ||
-			    !model_object_decode(i->kind, i->was, &was) ||
-			    was.backend.token != o.weight_order.token)
-				continue;
-			is_found = was.backend.weight_order != o.weight_order.id;
-			was.backend.weight = o.weight_order.weight;
-			*ret_wanted = was;
-		}
-	}
-	return is_found;
-}
-
-static void report_missed_order(struct agent *a)
-{
-	const struct agent_request q = {.author = "edged"};
-	struct agent_changes c = {.agent = a, .request = &q, .type = HISTORY_MERGE};
-	const struct history *h = agent_change_log(a);
-	char prefix[AGENT_ORDER_KEY_MAX];
-	uint8_t value[RECORD_VALUE_MAX];
-	struct model_declared wanted;
-
-	agent_order_key(a->cfg.self.name, "", prefix);
-	HISTORY_EACH (e, h) {
-		const struct history_item *i = e->item; /* a command gives one order */
-
-		if (!e->count || !e->is_trusted || i->kind != MODEL_KIND_WEIGHT ||
-		    i->role != HISTORY_WRITE || strncmp(i->key, prefix, strlen(prefix)) != 0 ||
-		    !find_missed(a, i, i->key + strlen(prefix), &wanted) || is_reported(h, e))
-			continue;
-		int len = model_object_encode(&wanted, value);
-
-		c.refers = e->head.id;
-		agent_change_note(&c, &(struct history_item){.role = HISTORY_CONFLICT,
-							     .kind = MODEL_KIND_BACKEND,
-							     .key = i->key + strlen(prefix),
-							     .field = "weight",
-							     .was = {value, (size_t)MAX(len, 0)},
-							     .loser_id = c.refers});
-		(void)agent_commit(&c, ""); /* the next tick tries again, or takes the next order */
-		return;
-	}
-}
-
-static bool has_recent_entry(const struct agent *a)
-{
-	uint64_t now_ms = agent_now_ms(a);
-
-	HISTORY_EACH (e, &a->ops->history)
-		if ((e->heard_ms ?: a->opened_ms) + RETURNED_MS >= now_ms)
-			return true;
-	return false;
-}
-
 void agent_history_tick(struct agent *a)
 {
 	struct gossip_shared shared;
 
-	if (has_recent_entry(a)) {
-		if (!a->cfg.has_lost_records)
-			report_unstored(a);
-		report_missed_order(a);
-	}
+	agent_lost_backends_tick(a);
 	if (a->ops->history.expired_parts <= SPARE_PARTS || gossip_core_is_recalling(a->core))
 		return;
 	struct spare_keys keys = {.agent = a, .wanted = DELETIONS_PER_TICK, .takes_orphans = true};

@@ -82,6 +82,7 @@ static void meet_others(struct node *n)
 	EACH_NODE (other)
 		if (other != n && gossip_core_member_get(other->core, &other->agent->self, &m))
 			(void)gossip_core_load_member(n->core, &m); /* the store may have had it */
+	agent_invalidate(n->agent, AGENT_WORLD, AGENT_NOW); /* a loaded member causes no event */
 }
 
 static void mesh_open(uint32_t seed)
