@@ -65,6 +65,7 @@ void model_outcomes_add(struct model_outcomes *sum, const struct model_outcomes 
 	sum->refused += more->refused;
 	sum->confirmed += more->confirmed;
 	sum->unserved += more->unserved;
+	sum->half_open += more->half_open;
 	for (size_t i = 0; i < DP_REPLY_BUCKETS; i++)
 		sum->replies[i] += more->replies[i];
 }
@@ -79,6 +80,7 @@ struct model_outcomes model_outcomes_since(const struct model_outcomes *now,
 	added.refused -= before->refused;
 	added.confirmed -= before->confirmed;
 	added.unserved -= before->unserved;
+	added.half_open -= before->half_open;
 	for (size_t i = 0; i < DP_REPLY_BUCKETS; i++)
 		added.replies[i] -= before->replies[i];
 	return added;

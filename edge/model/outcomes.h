@@ -15,6 +15,7 @@ struct model_outcomes {
 	uint64_t replies[DP_REPLY_BUCKETS]; /* a sample of the reply times */
 	/* The part of `answered` that only got a TCP handshake. A late reply lowers it, so a difference can be negative. */
 	int64_t unserved;
+	int64_t half_open; /* likewise, the part whose client has not completed the handshake */
 	uint64_t
 		answered_peak; /* of model_outcomes_answered(), for counters that must not decrease */
 };

@@ -39,8 +39,7 @@ static void learn(struct drops_record *r, const struct drops_sample *s, uint64_t
 	r->passed_ms = now_ms;
 }
 
-/* A rate far above the median is a flood, which hides only the usual traffic. */
-static double without_flood(const struct drops_record *r, double pps)
+double verdict_without_flood(const struct drops_record *r, double pps)
 {
 	uint32_t busy = 0, rank = 1;
 	double usual_pps;
@@ -61,7 +60,7 @@ static void watch_change(struct drops_record *r, uint64_t now_ms)
 {
 	r->changed_ms = r->passed_ms && now_ms - r->passed_ms <= DROPS_IDLE_MS ? now_ms : 0;
 	r->before_change = r->recent;
-	r->served_pps = without_flood(r, r->recent.passed_pps);
+	r->served_pps = verdict_without_flood(r, r->recent.passed_pps);
 	r->losses = 0;
 }
 

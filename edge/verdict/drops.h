@@ -39,5 +39,7 @@ struct drops_record {
 
 /* Adds the sample. True: the loss is a problem now. */
 bool verdict_drops(struct drops_record *r, const struct drops_sample *s, uint64_t now_ms);
+/* A rate far above the median is a flood, which hides only the usual traffic. Returns the rate without it. */
+double verdict_without_flood(const struct drops_record *r, double pps);
 
 #endif

@@ -72,6 +72,8 @@ static void observe_port(struct own_backend *o, size_t idx, const struct dp_puls
 		o->unanswered_ms = 0;
 	else if (t.sign[DP_SIGN_REQUEST] && !o->unanswered_ms)
 		o->unanswered_ms = now_ms;
+	if (t.sign[DP_SIGN_REQUEST])
+		o->used_ports |= 1u << idx;
 	verdict_port_observe(&p->record, &t, now_ms);
 }
 
@@ -102,6 +104,7 @@ static bool observe(struct own_backend *o, uint64_t now_ms)
 		       memcmp(live->signs, seen->signs, o->port_count * DP_SIGNS) != 0;
 	struct dp_pulse now;
 	int32_t unserved = 0;
+	int64_t accepted = 0;
 
 	if (!is_busy && !agent_ports_are_suspect(o))
 		return false;
@@ -110,12 +113,16 @@ static bool observe(struct own_backend *o, uint64_t now_ms)
 	now = *live;
 	for (size_t i = 0; i < o->port_count; i++) {
 		observe_port(o, i, &now, now_ms);
+		accepted += (uint16_t)(now.tallies[i].count[DP_TALLY_ACCEPTED] -
+				       o->seen->tallies[i].count[DP_TALLY_ACCEPTED]);
 		unserved +=
 			count_unserved(&o->port[i], &o->seen->tallies[i], &now.tallies[i], now_ms);
 	}
 	if (o->outcomes || (o->outcomes = calloc(1, sizeof(*o->outcomes)))) {
 		model_outcomes_count(&o->outcomes->all, &o->seen->outcomes, &now.outcomes);
 		model_outcomes_count_unserved(&o->outcomes->all, unserved);
+		o->outcomes->all.half_open +=
+			accepted - (now.outcomes.confirmed - o->seen->outcomes.confirmed);
 	}
 	if (now.limit.refused != o->seen->limit.refused)
 		o->refusing_until_ms = now_ms + REFUSING_MS;

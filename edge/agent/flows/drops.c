@@ -58,6 +58,17 @@ static void take_sample(struct agent *a, struct service_drops *d, uint64_t rules
 	d->is_problem = verdict_drops(&d->record, &s, now_ms);
 	if (DP_DROPS_REQUESTS(drops))
 		agent_recent_dropped(a, d->service, DP_DROPS_REQUESTS(drops));
+	if (passed || drops) {
+		double flood =
+			passed ? 1 - verdict_without_flood(&d->record, s.passed_pps) / s.passed_pps
+			       : 0;
+
+		agent_recent_packets(
+			a, d->service, d->family,
+			&(struct outcome_packets){.passed = passed,
+						  .limited = DP_DROPS_LIMITED(drops),
+						  .flood = (uint64_t)(flood * (double)passed)});
+	}
 	d->counted = *now;
 	d->rules = rules;
 	d->read_ms = now_ms;

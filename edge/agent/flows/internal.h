@@ -4,6 +4,7 @@
 #define EDGE_AGENT_FLOWS_INTERNAL_H
 
 #include "edge/agent/flows/flows.h"
+#include "edge/agent/flows/trend.h"
 #include "edge/agent/ops/ops.h"
 
 struct agent_census {
@@ -21,8 +22,8 @@ struct agent_surveys {
 
 struct agent_recent {
 	struct recent_series *series;
-	struct dropped_flows *dropped; /* by this edge and not yet reported, oldest first */
-	uint32_t dropped_due;	       /* how many of these belong to the current round */
+	struct edge_counts *dropped; /* by this edge and not yet reported, oldest first */
+	uint32_t dropped_due;	     /* how many of these belong to the current round */
 	uint64_t expired_slice, round_ms;
 	uint32_t next_slot; /* of the backend to report next; DP_LOCAL_MAX between rounds */
 	uint32_t datagrams; /* sent, less the allowance of each tick since */
@@ -36,6 +37,8 @@ struct agent_drops {
 struct flows_state {
 	struct agent_drops drops;
 	struct agent_recent recent;
+	struct trend *trends;
+	bool is_guarded; /* some node is judging a change, so a round begins in every tick */
 	struct agent_census census;
 	struct agent_surveys surveys;
 	uint64_t linger_due_ms; /* linger.c: the next count; UINT64_MAX = one is under way */
@@ -59,6 +62,8 @@ void agent_recent_recv(struct agent *a, const struct node_id *sender, const uint
 void agent_recent_expire(struct agent *a); /* frees everything if the agent is closing */
 /* This edge has dropped so many new flows. The next round reports them. */
 void agent_recent_dropped(struct agent *a, const char *service, uint32_t flows);
+void agent_recent_packets(struct agent *a, const char *service, uint8_t family,
+			  const struct outcome_packets *added);
 
 /* ---- drops.c */
 void agent_drops_tick(struct agent *a);	  /* every second */

@@ -10,9 +10,6 @@
 
 #define SLICES 3 /* of a minute; the recent outcomes are the sum of the last so many slices */
 #define SLICE_MS (60000 / SLICES)
-/* A round reports all backends of this node. Larger meshes begin rounds less often, up to once in a slice. */
-#define ROUND_MS 1500
-#define ROUND_PER_NODE_MS 100
 #define DATAGRAMS_PER_TICK 100
 #define MESSAGES_PER_TICK 32 /* each goes to all nodes, and must not crowd out their gossip */
 #define SERIES_MAX 65536
@@ -38,9 +35,11 @@ struct recent_series {
 	struct recent_minute minute[]; /* of a service: a ring of AGENT_HISTORY_MINUTES */
 };
 
-struct dropped_flows {
+struct edge_counts {
 	char service[MODEL_NAME_MAX];
 	uint64_t flows;
+	struct outcome_packets packets;
+	bool has_ipv4, has_ipv6;
 	UT_hash_handle hh;
 };
 
@@ -163,6 +162,9 @@ void agent_recent_recv(struct agent *a, const struct node_id *sender, const uint
 	while (!outcome_report_read(&r, &report)) {
 		if (!agent_fact_find(a, NULL, MODEL_KIND_SERVICE, report.service))
 			continue;
+		agent_trend_add(a, sender, &report);
+		if (!memcmp(&report.added, &(struct model_outcomes){0}, sizeof(report.added)))
+			continue; /* only established flows had traffic */
 		add(a, &report, NULL);
 		if (report.token != DP_TOKEN_NONE)
 			add(a, &report, sender);
@@ -171,7 +173,7 @@ void agent_recent_recv(struct agent *a, const struct node_id *sender, const uint
 
 static void forget_oldest_dropped(struct agent_recent *r)
 {
-	struct dropped_flows *d = r->dropped;
+	struct edge_counts *d = r->dropped;
 
 	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the head has no predecessor */
 	HASH_DEL(r->dropped, d);
@@ -186,6 +188,7 @@ void agent_recent_expire(struct agent *a)
 	while (a->is_closing && a->flows->recent.dropped)
 		forget_oldest_dropped(&a->flows->recent);
 	a->flows->recent.expired_slice = now;
+	agent_trend_expire(a);
 	HASH_ITER(hh, a->flows->recent.series, s, next)
 	{
 		uint64_t minutes = s->is_service ? AGENT_HISTORY_MINUTES : 1;
@@ -200,19 +203,41 @@ void agent_recent_expire(struct agent *a)
 
 /* ---- sending */
 
-void agent_recent_dropped(struct agent *a, const char *service, uint32_t flows)
+static struct edge_counts *counts_of(struct agent *a, const char *service)
 {
-	struct dropped_flows *d;
+	struct edge_counts *d;
 
 	HASH_FIND_STR(a->flows->recent.dropped, service, d);
 	if (!d) {
 		d = calloc(1, sizeof(*d));
 		if (!d)
-			return;
+			return NULL;
 		snprintf(d->service, sizeof(d->service), "%s", service);
 		HASH_ADD_STR(a->flows->recent.dropped, service, d);
 	}
-	d->flows = MIN(d->flows + flows, UINT32_MAX);
+	return d;
+}
+
+void agent_recent_dropped(struct agent *a, const char *service, uint32_t flows)
+{
+	struct edge_counts *d = counts_of(a, service);
+
+	if (d)
+		d->flows = MIN(d->flows + flows, UINT32_MAX);
+}
+
+void agent_recent_packets(struct agent *a, const char *service, uint8_t family,
+			  const struct outcome_packets *added)
+{
+	struct edge_counts *d = counts_of(a, service);
+
+	if (!d)
+		return;
+	d->packets.passed += added->passed;
+	d->packets.limited += added->limited;
+	d->packets.flood += added->flood;
+	d->has_ipv4 |= added->passed && family == 4;
+	d->has_ipv6 |= added->passed && family == 6;
 }
 
 static size_t fill_with_dropped(struct agent_recent *r, uint8_t buf[GOSSIP_DIRECT_MAX])
@@ -225,6 +250,11 @@ static size_t fill_with_dropped(struct agent_recent *r, uint8_t buf[GOSSIP_DIREC
 
 		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): HASH_DEL has moved the head on */
 		report.added.flows = r->dropped->flows;
+		report.packets = r->dropped->packets;
+		if (r->dropped->has_ipv4)
+			report.used.id[report.used.count++] = OUTCOME_USE(0, 4);
+		if (r->dropped->has_ipv6)
+			report.used.id[report.used.count++] = OUTCOME_USE(0, 6);
 		memcpy(report.service, r->dropped->service, sizeof(report.service));
 		len = outcome_report_encode(&report, buf + used, GOSSIP_DIRECT_MAX - used);
 		if (len < 0)
@@ -232,6 +262,19 @@ static size_t fill_with_dropped(struct agent_recent *r, uint8_t buf[GOSSIP_DIREC
 		used += (size_t)len;
 		forget_oldest_dropped(r);
 	}
+	return used;
+}
+
+static struct outcome_uses used_ports(const struct own_backend *o)
+{
+	const struct model_service *s = agent_service_find(o->agent, o->model.service);
+	struct model_ports all = s ? model_backend_ports(&o->model, s) : (struct model_ports){0};
+	struct outcome_uses used = {0};
+
+	for (size_t i = 0; i < all.count; i++)
+		if (o->used_ports >> i & 1)
+			used.id[used.count++] =
+				OUTCOME_USE(all.port[i].l4_proto, all.port[i].ports.lo);
 	return used;
 }
 
@@ -243,19 +286,21 @@ static size_t fill_message(struct agent *a, uint8_t buf[GOSSIP_DIRECT_MAX])
 	for (uint32_t *slot = &a->flows->recent.next_slot; *slot < DP_LOCAL_MAX; ++*slot) {
 		struct own_backend *o = agent_own_at(a, *slot);
 		struct own_outcomes *n = o ? o->outcomes : NULL;
-		struct outcome_report report;
+		struct outcome_report report = {0};
 		int len;
 
-		if (!n || !memcmp(&n->all, &n->reported, sizeof(n->all)))
+		if (!n || (!o->used_ports && !memcmp(&n->all, &n->reported, sizeof(n->all))))
 			continue;
 		memcpy(report.service, o->model.service, sizeof(report.service));
 		report.token = o->model.token;
 		report.added = model_outcomes_since(&n->all, &n->reported);
+		report.used = used_ports(o);
 		len = outcome_report_encode(&report, buf + used, GOSSIP_DIRECT_MAX - used);
 		if (len < 0)
 			break;
 		used += (size_t)len;
 		n->reported = n->all;
+		o->used_ports = 0;
 	}
 	return used;
 }
@@ -278,7 +323,7 @@ static void send_to_all(struct agent *a, const uint8_t *buf, size_t len)
 void agent_recent_tick(struct agent *a)
 {
 	struct agent_recent *r = &a->flows->recent;
-	uint64_t pause_ms = MIN(ROUND_MS + ROUND_PER_NODE_MS * a->world->view.node_count, SLICE_MS);
+	uint64_t pause_ms = a->flows->is_guarded ? 0 : agent_report_round_ms(a);
 	uint8_t buf[GOSSIP_DIRECT_MAX];
 
 	if (r->expired_slice != current_slice(a))

@@ -362,15 +362,16 @@ static void tick(uint64_t ms)
 static void test_recent_when_time_passes_then_lasts_a_minute_and_history_an_hour(void **state)
 {
 	const struct outcome_report fast = {
-		"web", 1, {.flows = 90, .answered = 90, .replies[1] = 90}};
-	const struct outcome_report slow = {"web", 1, {.flows = 10, .refused = 3, .replies[9] = 5}};
+		"web", 1, .added = {.flows = 90, .answered = 90, .replies[1] = 90}};
+	const struct outcome_report slow = {"web", 1,
+					    .added = {.flows = 10, .refused = 3, .replies[9] = 5}};
 	const struct node_id one = {{7}}, two = {{8}};
 	struct agent_figures minute[AGENT_HISTORY_MINUTES];
 
 	start_with_backend(*state);
 	report(&one, fast, 1);
 	assert_false(agent_history(current->agent, "web", minute));
-	report(&one, (struct outcome_report){"unknown", 1, {.flows = 1}}, 0);
+	report(&one, (struct outcome_report){"unknown", 1, .added = {.flows = 1}}, 0);
 	assert_null(current->agent->flows->recent.series);
 	report(&one, fast, 0);
 	report(&two, slow, 0);
@@ -435,8 +436,8 @@ static void test_recent_when_edges_drop_flows_then_only_the_service_counts_them(
 
 	start_with_backend(*state);
 	tick(1000);
-	report(&other, (struct outcome_report){"web", 1, {.flows = 5, .answered = 5}}, 0);
-	report(&other, (struct outcome_report){"web", DP_TOKEN_NONE, {.flows = 15}}, 0);
+	report(&other, (struct outcome_report){"web", 1, .added = {.flows = 5, .answered = 5}}, 0);
+	report(&other, (struct outcome_report){"web", DP_TOKEN_NONE, .added = {.flows = 15}}, 0);
 	agent_recent_dropped(current->agent, "web", 50);
 	agent_recent_dropped(current->agent, "web", 30);
 	tick(5000);
@@ -453,14 +454,46 @@ static void test_recent_when_connections_prove_unserved_then_the_share_follows(v
 	const struct node_id other = {{7}};
 
 	start_with_backend(*state);
-	report(&other, (struct outcome_report){"web", 1, {.flows = 10, .answered = 10}}, 0);
-	report(&other, (struct outcome_report){"web", 1, {.unserved = 8}}, 0);
+	report(&other, (struct outcome_report){"web", 1, .added = {.flows = 10, .answered = 10}},
+	       0);
+	report(&other, (struct outcome_report){"web", 1, .added = {.unserved = 8}}, 0);
 	assert_int_equal(recent().answered, 2);
-	report(&other, (struct outcome_report){"web", 1, {.unserved = -3}}, 0);
+	report(&other, (struct outcome_report){"web", 1, .added = {.unserved = -3}}, 0);
 	assert_int_equal(recent().answered, 5);
-	report(&other, (struct outcome_report){"web", 1, {.unserved = 100}}, 0);
+	report(&other, (struct outcome_report){"web", 1, .added = {.unserved = 100}}, 0);
 	assert_int_equal(recent().answered, 0);
 	assert_int_equal(recent().flows, 10);
+	node_stop(*state);
+}
+
+static void test_trend_when_reports_arrive_then_has_their_rates_and_ports(void **state)
+{
+	const struct outcome_report of_worker = {
+		"web", 1, .added = {.flows = 10, .answered = 9, .half_open = 2},
+		.used = {{OUTCOME_USE(IPPROTO_TCP, 80)}, 1}};
+	const struct trend *t;
+	struct guard_counts c;
+	struct agent *a;
+
+	start_with_backend(*state);
+	a = current->agent;
+	tick(2000);
+	for (int i = 0; i < 10; i++) {
+		agent_recent_packets(a, "web", 4, &(struct outcome_packets){.passed = 201});
+		tick(2000);
+		report(&a->self, of_worker, 0);
+		t = agent_trend(a, "web");
+		assert_int_equal(agent_trend_is_used(a, &t->use[1]), i > 0);
+	}
+	c = agent_trend_baseline(a, t->region);
+	assert_in_range(c.n[GUARD_PASSED] / c.n[GUARD_SECONDS], 99, 102);
+	assert_int_equal(t->region->total.n[GUARD_SERVED], 70);
+	assert_int_equal(t->use[0].id, OUTCOME_USE(0, 4));
+	assert_int_equal(t->use[1].id, of_worker.used.id[0]);
+	tick(20000);
+	assert_false(agent_trend_is_used(a, &t->use[1]));
+	tick(60000);
+	assert_null(agent_trend(a, "web"));
 	node_stop(*state);
 }
 
@@ -476,6 +509,7 @@ int main(void)
 		CASE(test_count_when_replies_are_lost_or_pending_then_asks_again),
 		CASE(test_count_when_a_node_never_replies_then_unknown_and_soon_given_up),
 		CASE(test_relay_when_a_query_has_an_envelope_then_it_takes_one_further_leg),
+		CASE(test_trend_when_reports_arrive_then_has_their_rates_and_ports),
 		CASE(test_recent_when_connections_prove_unserved_then_the_share_follows),
 		CASE(test_recent_when_edges_drop_flows_then_only_the_service_counts_them),
 		CASE(test_recent_when_time_passes_then_lasts_a_minute_and_history_an_hour),
