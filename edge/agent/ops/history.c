@@ -167,6 +167,7 @@ int agent_history_write(const struct agent_changes *c, struct history_item *item
 	e.head.order = MIN(MAX(h->last_order + 1, e.unix_ms), RECORD_SEQ_MAX);
 	while (!e.head.id || history_has_id(h, e.head.id))
 		e.head.id = randombytes_random();
+	a->ops->written_id = e.head.id;
 	memcpy(e.node, a->cfg.self.name, sizeof(e.node));
 	memcpy(e.author, q->author, sizeof(e.author));
 	memcpy(e.message, q->message, sizeof(e.message));

@@ -31,6 +31,7 @@ struct ops_state {
 	struct agent_engine engine[AGENT_ENGINES_MAX];
 	bool has_no_containers; /* discovery is off, and its backends are removed */
 	struct history history;
+	uint32_t written_id; /* of the last entry that this edged has written */
 	bool may_owe_sequel; /* an undo may be waiting for this node's backends */
 	uv_timer_t merge_timer;
 	uint64_t searched_ms;	 /* by the loop's clock */
