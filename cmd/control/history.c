@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "cmd/control/internal.h"
+#include "edge/agent/guard/guard.h"
 #include "edge/model/privacy.h"
 
 #define ID_DIGITS 8
@@ -251,6 +252,33 @@ int ctl_change_list(const struct ctl_look *l, const struct ctl_args *a, struct c
 	}
 	ctl_end(o);
 	ctl_key_bool(o, "has_more", a->count && count > a->count);
+	return 0;
+}
+
+int ctl_change_guard(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
+		     struct err *e)
+{
+	static const char *const states[] = {"watching", "kept", "unjudged", "reverted",
+					     "not_reverted"};
+	const struct guard_progress *p;
+	uint32_t id = 0;
+
+	if (parse_id(a, &id, e))
+		return e->code;
+	p = agent_guard_progress(l->cfg->agent, id);
+	if (!p)
+		return err_set(e, -ENOENT,
+			       "this edged does not guard change %08x; see edgectl history", id);
+	ctl_key_change(o, "change", id);
+	ctl_key_text(o, "state", states[p->phase]);
+	put_value(o, "reason", p->reason);
+	put_value(o, "failure", p->failure);
+	ctl_key_uint(o, "elapsed_ms", p->elapsed_ms);
+	ctl_key_uint(o, "duration_ms", p->duration_ms);
+	ctl_key_uint(o, "flows", p->flows);
+	ctl_key_uint(o, "answered", p->served);
+	ctl_key_uint(o, "passed", p->passed);
+	ctl_key_uint(o, "dropped", p->limited);
 	return 0;
 }
 

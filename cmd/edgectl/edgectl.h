@@ -110,6 +110,11 @@ int ectl_change(const struct ectl_line *l, struct ctl_client *c, const char *met
 /* As ectl_find_verb(), without aliases. */
 const struct ectl_command *ectl_find_exact(const struct ectl_command *table, const char *verb);
 
+/* ---- guard.c */
+/* Waits for the verdict on a change, after a ctl_keep_result(). CTL_REFUSED: the change is not kept. */
+int ectl_guard(const struct ectl_line *l, struct ctl_client *c, const char *id, struct err *e);
+extern json_t *ectl_guard_result; /* with --json, for ectl_print_json(); NULL = none */
+
 /* ---- result.c: reading results; a field that is missing or of another type reads as empty, 0, false */
 #define ECTL_TEXT_MAX 512
 const msgpack_object *ectl_get(const msgpack_object *map, const char *key); /* NULL = none */

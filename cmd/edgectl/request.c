@@ -21,6 +21,8 @@ void ectl_print_json_line(const json_t *j)
 
 void ectl_print_json(json_t *j)
 {
+	if (ectl_guard_result)
+		(void)json_object_set(j, "guard", ectl_guard_result); /* the exit code tells too */
 	if (!j || json_dumpf(j, stdout, JSON_INDENT(2) | json_flags())) {
 		fputs("edgectl: out of memory\n", stderr);
 		exit(ECTL_REFUSED);
@@ -76,6 +78,8 @@ int ectl_change(const struct ectl_line *l, struct ctl_client *c, const char *met
 		a.has &= ~refused_parameter(e);
 	if (!rc && ectl_has(*ret_result, "warning"))
 		ectl_error_line("edgectl: warning: %s", ectl_str(*ret_result, "warning"));
+	if (!rc && a.guard && ectl_has(*ret_result, "change"))
+		rc = ectl_guard(l, c, ectl_str(*ret_result, "change"), e);
 	return rc;
 }
 

@@ -46,6 +46,7 @@
 	X("export", READ, look, ctl_export, 0, 0)                                                  \
 	X("change.list", READ, look, ctl_change_list, 0,                                           \
 	  CTL_BIT(service) | CTL_BIT(change) | CTL_BIT(count) | CTL_BIT(limit) | CTL_BIT(verb))    \
+	X("change.guard", READ, look, ctl_change_guard, CTL_BIT(change), 0)                        \
 	X("change.undo", WRITE, change, ctl_change_undo, 0, CTL_BIT(change) | CTL_CHANGE)          \
 	X("change.resolve", WRITE, change, ctl_change_resolve, 0, CTL_RECORDED)                    \
 	X("containers.report", WRITE, async, ctl_containers_report, CTL_BIT(items), 0)             \

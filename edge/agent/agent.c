@@ -206,6 +206,7 @@ static void on_tick(uv_timer_t *t)
 	agent_regions_tick(a);
 	agent_drops_tick(a);
 	agent_recent_tick(a);
+	agent_guards_tick(a, &a->shell->status.all);
 	agent_traces_fail(a, agent_now_ms(a), "edgefwd did not respond");
 	trim_heap(a->shell);
 }
@@ -265,6 +266,7 @@ static void free_all(struct agent *a)
 	void *arg = a->shell->close_arg;
 
 	agent_facts_free(a);
+	agent_guards_free(a);
 	history_free(&a->ops->history);
 	agent_regions_free(a);
 	agent_segment_free(a);
@@ -297,6 +299,7 @@ static struct agent *agent_new(void)
 		struct compute_state compute;
 		struct ops_state ops;
 		struct flows_state flows;
+		struct agent_guards guards;
 		struct shell_state shell;
 	} *all = calloc(1, sizeof(*all));
 
@@ -311,6 +314,7 @@ static struct agent *agent_new(void)
 				    .compute = &all->compute,
 				    .ops = &all->ops,
 				    .flows = &all->flows,
+				    .guards = &all->guards,
 				    .shell = &all->shell,
 				    .schedule.compute_cb = agent_compute,
 				    .closed_cb = free_all};

@@ -38,6 +38,12 @@ static void on_override(struct agent *a, const struct applied *done)
 	agent_backend_order_changed(a, done->key);
 }
 
+static void on_history(struct agent *a, const struct applied *done)
+{
+	agent_history_record(a, done);
+	agent_guard_begin(a, &a->shell->status.all);
+}
+
 static void on_weight(struct agent *a, const struct applied *done)
 {
 	(void)done;
@@ -85,7 +91,7 @@ static const agent_record_handler handlers[UINT8_MAX + 1] = {
 	[MODEL_KIND_FILTER] = on_fact,	     [RECORD_KIND_REMOVAL] = on_removal,
 	[REPORT_KIND] = on_report,	     [MODEL_KIND_SEGMENT] = on_segment,
 	[MODEL_KIND_CLAIM] = on_claim,	     [MODEL_KIND_WEIGHT] = on_weight,
-	[MODEL_KIND_LEASE] = on_fact,	     [MODEL_KIND_HISTORY] = agent_history_record,
+	[MODEL_KIND_LEASE] = on_fact,	     [MODEL_KIND_HISTORY] = on_history,
 };
 
 void agent_on_record(struct agent *a, const struct gossip_event *ev)

@@ -4,6 +4,7 @@
 #define EDGE_AGENT_SHELL_H
 
 #include "edge/agent/flows/internal.h"
+#include "edge/agent/guard/guard.h"
 #include "edge/agent/problems/problems.h"
 #include "edge/agent/quarantine/quarantine.h"
 

@@ -322,6 +322,7 @@ static void add_own_problems(struct agent *a, struct problem_list *l)
 	add_site_problems(a, l);
 	agent_transit_problems(a, l);
 	agent_drops_problems(a, l);
+	agent_guard_problems(a, l);
 	agent_room_problems(a, l);
 	add_backend_problems(a, l);
 }

@@ -102,6 +102,9 @@
 	X(ALL_CLIENTS_DENIED, "all_clients_denied", CRITICAL, EDGE, "denies everybody", \
 	  "The filters allow no client address of one family.", \
 	  "Check `edgectl filter list`. Allow a prefix, or remove a filter.") \
+	X(REVERT_FAILED, "revert_failed", WARNING, NONE, "", \
+	  "In the last ten minutes, a [guard](../how-to/guard.md) could not revert a harmful or unconfirmed change.", \
+	  "Restore the former values. `edgectl history --id {item}` shows them.") \
 	X(CLIENTS_DROPPED, "clients_dropped", CRITICAL, EDGE, "", \
 	  "Since a limit or filter changed, an edge [drops most of the traffic](../how-to/rate-limits-and-filters.md#notice-a-wrong-limit-or-filter) that the service served.", \
 	  "Check `edgectl service show {service}` and `edgectl filter list`. If the change is intended, this problem ends after 10 minutes.") \

@@ -12,8 +12,8 @@
 
 #define GUARD_STREAK_STEPS 3 /* harm must last so long, because a handover may lose a few flows */
 #define GUARD_ONSET_STEPS 2  /* the first step may still contain traffic from before the change */
-#define GUARD_SLOW_CLASSES 9
-#define GUARD_SLOW_US(class) (12288u << (class))
+#define GUARD_SLOW_CLASSES 8
+#define GUARD_SLOW_US(class) (24576u << (class)) /* a busy machine causes shorter delays */
 
 enum guard_count {
 	GUARD_SECONDS,

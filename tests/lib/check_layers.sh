@@ -73,7 +73,7 @@ done
 may edge/health         'edge/(base|os|model|health)/|gossip/(base|os)/|bpf/abi/dp_abi'
 # A folder of the agent sees the structs of the folders before it in this list, and of no others.
 below='(agent|containers)\.h'
-for room in base journal view backends maps regions link segment compute ops flows quarantine problems; do
+for room in base journal view backends maps regions link segment compute ops flows guard quarantine problems; do
 	below+="|$room/"
 	may "edge/agent/$room" "edge/(base|os|model|history|route|plan|prober|verdict|ipc|maps|health)/|edge/agent/($below)|gossip/|bpf/abi/dp_flow_timeouts|bpf/abi/dp_hash|bpf/abi/dp_segment_abi"
 done

@@ -5,6 +5,7 @@
  *   *.c          life cycle, gossip events, records by kind, status
  *   problems/    the problems of the mesh, and their events
  *   quarantine/  finds, lists and releases records that crash edged
+ *   guard/       keeps or reverts guarded changes
  *   flows/       flow counts and the progress of drains
  *   ops/         what operators ask for
  *   compute/     one computation, from the view to the announced VIPs
@@ -54,6 +55,7 @@ struct agent {
 	struct compute_state *compute;
 	struct ops_state *ops;
 	struct flows_state *flows;
+	struct agent_guards *guards;
 	struct shell_state *shell;
 
 	struct agent_schedule {	      /* written by invalidate.c alone */

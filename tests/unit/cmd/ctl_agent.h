@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "edge/agent/guard/guard.h"
 #include "edge/agent/containers.h"
 #include "edge/agent/problems/problems.h"
 #include "edge/base/clock.h"
@@ -220,6 +221,13 @@ void agent_container_drain(struct agent *a, const char *name, const struct agent
 {
 	fake.got_drain = order;
 	agent_service_rm(a, name, q);
+}
+
+const struct guard_progress *agent_guard_progress(struct agent *a, uint32_t id)
+{
+	(void)a;
+	(void)id;
+	return NULL;
 }
 
 const struct history *agent_change_log(struct agent *a)

@@ -1,0 +1,327 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "edge/agent/guard/guard.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "edge/agent/flows/internal.h"
+#include "edge/agent/guard/watch.h"
+#include "edge/base/log.h"
+#include "edge/verdict/takeover.h"
+
+#define STEP_MS 2000
+#define STEP_PER_NODE_MS 20 /* a node sends 100 reports a second, so each peer gets two a step */
+#define HALF_TICK_MS 500
+#define STEPS_MIN (GUARD_ONSET_STEPS + GUARD_STREAK_STEPS - 1)
+#define MAJORITY_WAIT_MS 5000 /* for a brief suspicion to end */
+#define FAILURE_SHOWN_MS 600000
+
+struct guard {
+	uint32_t id;
+	bool is_judge, is_witness;
+	uint64_t began_ms, step_ms, stepped_ms, ended_ms;
+	uint64_t writer_lost_ms, orphaned_ms;
+	struct watch *watches;
+	struct guard_progress progress;
+	UT_hash_handle hh;
+};
+
+static struct guard *find(const struct agent *a, uint32_t id)
+{
+	struct guard *g;
+
+	HASH_FIND(hh, a->guards->by_id, &id, sizeof(id), g);
+	return g;
+}
+
+static bool is_alive(const struct route_node *n)
+{
+	return n && n->state == GOSSIP_ALIVE && !n->is_removed;
+}
+
+static struct guard *add(struct agent *a, const struct history_entry *e)
+{
+	const struct route_node *writer = agent_world_node(a->world, &e->writer);
+	struct guard *g = calloc(1, sizeof(*g));
+
+	if (!g)
+		return NULL;
+	g->id = e->head.id;
+	g->began_ms = g->stepped_ms = e->heard_ms;
+	g->is_witness =
+		e->heard_ms && writer && (is_alive(writer) || writer->state_ms > e->heard_ms);
+	g->step_ms = MAX(STEP_MS, STEP_PER_NODE_MS * a->world->view.node_count);
+	if (watch_has_old_node(a)) /* it does not hurry its reports */
+		g->step_ms = MAX(g->step_ms, agent_report_round_ms(a));
+	g->step_ms = roundup(g->step_ms, 1000);
+	g->progress.duration_ms = MAX(e->guard_s * UINT64_C(1000), STEPS_MIN * g->step_ms);
+	HASH_ADD(hh, a->guards->by_id, id, sizeof(g->id), g);
+	return g;
+}
+
+/* The guard watches the services that existed before the change. False: no memory. */
+static bool add_watches(struct guard *g, const struct history_entry *e, struct watch_context *c)
+{
+	const struct route_view *v = &c->agent->world->view;
+	struct watch **of = calloc(v->service_count + 1, sizeof(struct watch *));
+	bool has_memory = of;
+
+	for (const struct history_item *item = e->item; item < e->item + e->count; item++) {
+		const struct history_subject subject = history_subject_of(item);
+
+		for (size_t i = 0; has_memory && i < v->service_count; i++) {
+			if (subject.service[0] && strcmp(subject.service, v->service[i].name) != 0)
+				continue;
+			if (!of[i] && (of[i] = watch_new(c, &v->service[i]))) {
+				of[i]->next = g->watches;
+				g->watches = of[i];
+			}
+			has_memory = of[i];
+			if (has_memory)
+				watch_item(of[i], item);
+		}
+	}
+	free(of);
+	return has_memory;
+}
+
+/* Without memory, this node is no judge, and reverts the change as it would after a restart. */
+void agent_guard_begin(struct agent *a, const struct problem_list *problems)
+{
+	const struct history_entry *e = history_find(&a->ops->history, a->ops->written_id);
+	struct guard *g = e && e->guard_s && !find(a, e->head.id) ? add(a, e) : NULL;
+	struct watch_context c;
+
+	if (!g)
+		return;
+	c = watch_context(a, problems);
+	g->is_judge = add_watches(g, e, &c);
+	a->flows->is_guarded = true;
+	free(c.edges.edge);
+}
+
+/* ---- the end */
+
+static void end(struct agent *a, struct guard *g, enum guard_phase phase, const char *reason)
+{
+	g->progress.phase = phase;
+	snprintf(g->progress.reason, sizeof(g->progress.reason), "%s", reason);
+	g->ended_ms = agent_now_ms(a);
+	watch_free(g->watches);
+	g->watches = NULL;
+}
+
+/* Ends the guard if the history has a verdict. */
+static bool follow_history(struct agent *a, struct guard *g)
+{
+	const struct history *h = agent_change_log(a);
+	const struct history_entry *e = history_find(h, g->id), *note;
+
+	if (!e)
+		end(a, g, GUARD_UNJUDGED, "it has expired from the history");
+	else if ((note = history_note_on(h, e, HISTORY_REVERT)))
+		end(a, g, GUARD_REVERTED, note->message);
+	else if (history_note_on(h, e, HISTORY_UNDO))
+		end(a, g, GUARD_REVERTED, "an operator has undone it");
+	else if ((note = history_note_on(h, e, HISTORY_KEPT)))
+		end(a, g, GUARD_KEPT, note->message);
+	return g->ended_ms;
+}
+
+static void on_answer(int status, const char *text, void *arg)
+{
+	struct agent_guards *all = arg;
+
+	(void)status; /* the history shows the result */
+	snprintf(all->answer, sizeof(all->answer), "%s", text);
+}
+
+/* A revert that fails is recorded too, so that no other node repeats it. A keep that fails is repeated at the next tick. */
+static void conclude(struct agent *a, struct guard *g, enum guard_phase phase, const char *reason)
+{
+	struct agent_request q = {on_answer, a->guards, .author = "guard", .is_root = true,
+				  .is_forced = true};
+	bool is_harmful = phase == GUARD_REVERTED;
+	char name[16];
+
+	snprintf(q.message, sizeof(q.message), "%s", reason);
+	if (is_harmful)
+		agent_undo(a, g->id, HISTORY_REVERT, &q);
+	if (is_harmful && !follow_history(a, g)) {
+		phase = GUARD_NOT_REVERTED;
+		memcpy(g->progress.failure, a->guards->answer, sizeof(g->progress.failure));
+		snprintf(q.message, sizeof(q.message), "the revert failed; %.180s", reason);
+	}
+	if (phase != GUARD_REVERTED && agent_history_note(a, HISTORY_KEPT, g->id, &q) &&
+	    !is_harmful)
+		return;
+	end(a, g, phase, reason);
+	snprintf(name, sizeof(name), "change %08x", g->id);
+	const char *verb = phase == GUARD_REVERTED ? "reverted" : "kept";
+
+	agent_say(a, "change", &a->self, name, "is %s: %s", verb, q.message)->tone =
+		is_harmful ? REPORT_BAD : REPORT_GOOD;
+	agent_log(is_harmful ? "warn" : "info", "guard", "change=%08x result=%s why=\"%s\"", g->id,
+		  verb, q.message);
+}
+
+/* ---- while it is open */
+
+static struct takeover_facts count_nodes(const struct agent *a, const struct guard *g)
+{
+	struct takeover_facts f = {.is_witness = g->is_witness,
+				   .due_ms = g->began_ms + g->progress.duration_ms};
+	const struct route_view *v = &a->world->view;
+	struct gossip_member m;
+
+	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
+		f.lost += route_node_counts(n) && !route_node_is_up(n) &&
+			  (!g->is_witness || n->state_ms >= g->began_ms);
+		if (!is_alive(n))
+			continue;
+		f.heard++;
+		f.rank += node_id_cmp(&n->id, &a->self) < 0 && !watch_is_old(n) &&
+			  agent_may_lease(a, &n->id);
+		f.is_behind |= gossip_core_member_get(a->core, &n->id, &m) && m.is_behind;
+	}
+	return f;
+}
+
+static void keep(struct agent *a, struct guard *g)
+{
+	char reason[HISTORY_MESSAGE_MAX];
+	size_t judged = 0, quiet = 0;
+
+	for (const struct watch *w = g->watches; w; w = w->next) {
+		judged += verdict_guard_has_traffic(&w->whole);
+		quiet += !verdict_guard_has_traffic(&w->whole);
+	}
+	if (quiet)
+		snprintf(reason, sizeof(reason),
+			 "no harm was found, but %zu of %zu services had too little traffic to "
+			 "judge",
+			 quiet, quiet + judged);
+	else
+		snprintf(reason, sizeof(reason), "no harm was found");
+	if (judged)
+		conclude(a, g, GUARD_KEPT, reason);
+	else
+		conclude(a, g, GUARD_UNJUDGED, "there was too little traffic to judge it");
+}
+
+/* True: a service is harmed. */
+static bool step(struct agent *a, struct guard *g, const struct problem_list *problems,
+		 char why[HISTORY_MESSAGE_MAX])
+{
+	double seconds = (double)(agent_now_ms(a) - g->stepped_ms) / 1000;
+	struct watch_context c = watch_context(a, problems);
+	struct guard_counts sum = {0};
+	bool is_harmed = false;
+
+	for (struct watch *w = g->watches; w && !is_harmed; w = w->next) {
+		is_harmed = watch_step(w, &c, seconds, why);
+		verdict_guard_add(&sum, &w->whole.after, 1);
+	}
+	free(c.edges.edge);
+	g->stepped_ms = agent_now_ms(a);
+	g->progress.flows = (uint64_t)sum.n[GUARD_FLOWS];
+	g->progress.served = MIN((uint64_t)MAX(sum.n[GUARD_SERVED], 0), g->progress.flows);
+	g->progress.passed = (uint64_t)sum.n[GUARD_PASSED];
+	g->progress.limited = (uint64_t)sum.n[GUARD_LIMITED];
+	return is_harmed;
+}
+
+static void judge(struct agent *a, struct guard *g, const struct problem_list *problems)
+{
+	const struct takeover_facts f = count_nodes(a, g);
+	uint64_t now_ms = agent_now_ms(a);
+	char why[HISTORY_MESSAGE_MAX];
+
+	g->progress.elapsed_ms = now_ms - g->began_ms;
+	if (now_ms + HALF_TICK_MS >= g->stepped_ms + g->step_ms && step(a, g, problems, why))
+		conclude(a, g, GUARD_REVERTED, why);
+	else if (now_ms >= f.due_ms && verdict_may_keep(&f))
+		keep(a, g);
+	else if (now_ms >= f.due_ms + MAJORITY_WAIT_MS)
+		conclude(a, g, GUARD_REVERTED,
+			 "its node lost contact with half of the mesh or more");
+}
+
+static void stand_by(struct agent *a, struct guard *g)
+{
+	const struct history_entry *e = history_find(&a->ops->history, g->id);
+	const struct route_node *writer = agent_world_node(a->world, &e->writer);
+	struct takeover_facts f = count_nodes(a, g);
+	char why[HISTORY_MESSAGE_MAX];
+
+	/* A writer that this node does not know yet is not lost. */
+	g->writer_lost_ms = !writer || is_alive(writer) ? 0 : g->writer_lost_ms ?: writer->state_ms;
+	f.writer_lost_ms = g->writer_lost_ms;
+	f.is_writer = !node_id_cmp(&e->writer, &a->self);
+	f.is_behind |= a->backends->is_recalling;
+	if ((!f.is_writer && !agent_may_lease(a, &a->self)) ||
+	    !verdict_takeover(&g->orphaned_ms, &f, agent_now_ms(a)))
+		return;
+	snprintf(why, sizeof(why), "node %s %s before it could confirm the change", e->node,
+		 f.is_writer ? "restarted" : "was lost");
+	conclude(a, g, GUARD_REVERTED, why);
+}
+
+static void forget(struct agent *a, struct guard *g)
+{
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): only the head has no predecessor */
+	HASH_DEL(a->guards->by_id, g);
+	watch_free(g->watches);
+	free(g);
+}
+
+void agent_guards_tick(struct agent *a, const struct problem_list *problems)
+{
+	const struct history *h = &a->ops->history;
+	struct guard *g, *next;
+
+	HISTORY_EACH (e, h)
+		if (e->guard_s && !find(a, e->head.id))
+			(void)add(a, e); /* or at the next tick */
+	a->flows->is_guarded = false;
+	HASH_ITER(hh, a->guards->by_id, g, next)
+	{
+		if (g->ended_ms && !history_find(h, g->id)) {
+			forget(a, g);
+		} else if (!g->ended_ms && !follow_history(a, g)) {
+			a->flows->is_guarded |= !g->writer_lost_ms;
+			if (g->is_judge)
+				judge(a, g, problems);
+			else
+				stand_by(a, g);
+		}
+	}
+}
+
+const struct guard_progress *agent_guard_progress(struct agent *a, uint32_t id)
+{
+	const struct guard *g = find(a, id);
+
+	return g && g->is_judge ? &g->progress : NULL;
+}
+
+void agent_guard_problems(const struct agent *a, struct problem_list *l)
+{
+	char id[9];
+
+	for (const struct guard *g = a->guards->by_id; g; g = g->hh.next) {
+		if (g->progress.phase != GUARD_NOT_REVERTED ||
+		    agent_now_ms(a) - g->ended_ms > FAILURE_SHOWN_MS)
+			continue;
+		snprintf(id, sizeof(id), "%08x", g->id);
+		problem_add(l, PROBLEM_REVERT_FAILED, PROBLEM_OF(.item = id), "%s; %s",
+			    g->progress.reason, g->progress.failure);
+	}
+}
+
+void agent_guards_free(struct agent *a)
+{
+	while (a->guards->by_id)
+		forget(a, a->guards->by_id);
+}

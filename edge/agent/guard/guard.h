@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/agent/guard/guard.h - ends each guarded change with an entry in the history, which keeps or reverts it.
+ *
+ * The writing node judges the change. All other nodes only watch that node.
+ */
+#ifndef EDGE_AGENT_GUARD_GUARD_H
+#define EDGE_AGENT_GUARD_GUARD_H
+
+#include "edge/agent/agent.h"
+
+struct agent_guards {
+	struct guard *by_id;		  /* one for each guarded entry of the history */
+	char answer[HISTORY_MESSAGE_MAX]; /* to the last request */
+};
+
+enum guard_phase { GUARD_WATCHING, GUARD_KEPT, GUARD_UNJUDGED, GUARD_REVERTED, GUARD_NOT_REVERTED };
+struct guard_progress {
+	enum guard_phase phase;
+	uint64_t elapsed_ms, duration_ms;
+	uint64_t flows, served, passed, limited; /* since the change, of all its services */
+	char reason[HISTORY_MESSAGE_MAX];
+	char failure[HISTORY_MESSAGE_MAX]; /* of the revert */
+};
+/* NULL unless this edged has written the change. */
+const struct guard_progress *agent_guard_progress(struct agent *a, uint32_t id);
+
+/* Starts the guard of the entry that this node has just written. Call it before the routes follow that change. */
+void agent_guard_begin(struct agent *a, const struct problem_list *problems);
+void agent_guards_tick(struct agent *a, const struct problem_list *problems); /* every second */
+void agent_guard_problems(const struct agent *a, struct problem_list *l);
+void agent_guards_free(struct agent *a);
+
+#endif

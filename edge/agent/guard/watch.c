@@ -1,0 +1,316 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "edge/agent/guard/watch.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "edge/agent/view/view.h"
+#include "edge/model/share.h"
+
+/* Other detectors find these harms, which the counts may miss. */
+static const enum problem harmful[] = {
+	PROBLEM_CLIENTS_UNSERVED,
+	PROBLEM_SERVICE_FULL,
+	PROBLEM_REPLIES_LOST,
+	PROBLEM_DIRECT_REPLIES_LOST,
+};
+
+static const struct {
+	const char *what, *unit;
+} wording[GUARD_HARMS] = {
+	[GUARD_HARM_REMOVED] = {"ports and addresses that clients use fell", ""},
+	[GUARD_HARM_OFF_AIR] = {"VIPs with an announcing edge and a usable backend fell", ""},
+	[GUARD_HARM_BACKENDS] = {"failing backends rose", ""},
+	[GUARD_HARM_DROPPED] = {"packets dropped by limits and filters rose", " %"},
+	[GUARD_HARM_REFUSED] = {"refused flows rose", " %"},
+	[GUARD_HARM_UNSERVED] = {"unanswered flows rose", " %"},
+	[GUARD_HARM_SLOW] = {"slow replies rose", " %"},
+	[GUARD_HARM_VANISHED] = {"traffic fell", "/s"},
+};
+
+bool watch_is_old(const struct route_node *n)
+{
+	return route_node_is_up(n) && !n->is_summary &&
+	       !(n->node.capabilities & MODEL_KNOWS_HISTORY);
+}
+
+bool watch_has_old_node(const struct agent *a)
+{
+	for (size_t i = 0; i < a->world->view.node_count; i++)
+		if (watch_is_old(&a->world->node[i]))
+			return true;
+	return false;
+}
+
+struct watch_context watch_context(const struct agent *a, const struct problem_list *problems)
+{
+	struct watch_context c = {a, problems, .edges = agent_announcers(a),
+				  .has_old_node = watch_has_old_node(a)};
+	const struct route_view *v = &a->world->view;
+
+	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++)
+		c.has_old_edge |= watch_is_old(n) && n->node.is_edge;
+	return c;
+}
+
+static uint8_t family_of(const struct ip_addr *vip)
+{
+	return ip_is_v4(vip) ? 4 : 6;
+}
+
+static bool has_edge(struct watch_context *c, const struct model_service *s,
+		     const struct ip_addr *addr)
+{
+	const struct route_view *v = &c->agent->world->view;
+	struct route_vip vip = route_vip_of(v, addr);
+	bool is_shared = model_is_placeholder(addr);
+
+	for (size_t i = 0; i < c->edges.count; i++)
+		c->edges.edge[i].at = (struct model_bgp_run){0}; /* these VIPs do not ascend */
+	if (!is_shared && route_announcers_seek(&c->edges, &vip) &&
+	    !c->edges.tally[EXPORT_ANNOUNCED] && !c->edges.tally[EXPORT_UNKNOWN])
+		return false;
+	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
+		if (!n->node.is_edge || !route_node_is_up(n))
+			continue;
+		if (is_shared ? model_share_addr(&n->node, s, addr) != NULL
+			      : !n->is_edge_drained && (!n->node.vips.is_told ||
+							model_prefixes_have(&n->node.vips, addr)))
+			return true;
+	}
+	return false;
+}
+
+/* How many of the former VIPs of this family, or of both for 0, the service has kept or lost. */
+struct vip_fate {
+	unsigned int kept, lost;
+};
+
+static struct vip_fate fate_of(const struct watch *w, const struct model_service *s,
+			       uint32_t family)
+{
+	struct vip_fate fate = {0};
+
+	for (const struct ip_addr *vip = w->was.vip; vip < w->was.vip + w->was.vip_count; vip++) {
+		bool is_kept = false;
+
+		if (family && family_of(vip) != family)
+			continue;
+		for (size_t i = 0; i < s->vip_count; i++)
+			is_kept |= ip_equal(vip, &s->vip[i]);
+		fate.kept += is_kept;
+		fate.lost += !is_kept;
+	}
+	return fate;
+}
+
+/* The number of these ports that the service has. */
+static int overlap(const struct model_service *s, const struct model_port *p)
+{
+	int count = 0;
+
+	for (const struct model_port *q = s->port; q < s->port + s->port_count; q++)
+		if (q->l4_proto == p->l4_proto)
+			count += MAX(0, 1 + MIN(p->ports.hi, q->ports.hi) -
+						MAX(p->ports.lo, q->ports.lo));
+	return count;
+}
+
+/* Is any part left of what clients have used? */
+static bool offers(const struct watch *w, const struct model_service *s, uint32_t id)
+{
+	for (const struct model_port *p = w->was.port; p < w->was.port + w->was.port_count; p++)
+		if (OUTCOME_USE(p->l4_proto, p->ports.lo) <= id &&
+		    id <= OUTCOME_USE(p->l4_proto, p->ports.hi))
+			return overlap(s, p);
+	return fate_of(w, s, id).kept;
+}
+
+/* Reports name neither single VIPs nor the ports within a range, and those of older nodes name nothing. */
+static bool has_lost_address(const struct watch *w, const struct watch_context *c,
+			     const struct model_service *s)
+{
+	bool is_lost = (w->facts.has_blind_edge && fate_of(w, s, 0).lost) ||
+		       (s->edge_count && !w->was.edge_count);
+
+	for (size_t i = 0; i < w->was.edge_count; i++)
+		is_lost |= !model_service_uses_edge(s, w->was.edge[i]);
+	for (size_t i = 0; i < w->facts.before.used; i++)
+		is_lost |= fate_of(w, s, w->used[i]).lost > 0;
+	for (const struct model_port *p = w->was.port; p < w->was.port + w->was.port_count; p++)
+		is_lost |= overlap(s, p) < overlap(&w->was, p) &&
+			   (overlap(s, p) || c->has_old_node || w->facts.has_blind_edge);
+	return is_lost;
+}
+
+static struct guard_state state_of(const struct watch *w, struct watch_context *c,
+				   const struct model_service *s)
+{
+	const struct world *world = c->agent->world;
+	const struct route_entry *e, *end = world->routes->entry + world->routes->entry_count;
+	struct guard_state state = {.vips = (unsigned int)s->vip_count};
+	bool has_backend[2] = {0}; /* by ip_is_v4() */
+	const struct route_backend *b;
+	struct route_walk walk;
+
+	route_walk_begin(&walk, world->routes, &world->view, s->name);
+	for (e = walk.entry; e < end && !strcmp(world->service[e->service_idx].name, s->name); e++)
+		has_backend[e->family == 4] |= route_usable_rows(e) > 0;
+	while ((b = route_walk_next(&walk)))
+		state.failing += b->health == MODEL_HEALTH_FAILING && !b->is_overridden &&
+				 !b->backend.is_draining;
+	for (size_t i = 0; i < s->vip_count; i++)
+		state.announced += has_backend[ip_is_v4(&s->vip[i])] && has_edge(c, s, &s->vip[i]);
+	for (size_t i = 0; i < w->facts.before.used; i++)
+		state.used += offers(w, s, w->used[i]);
+	return state;
+}
+
+static unsigned int problem_bit(const struct watch *w, const struct problem_entry *p)
+{
+	for (size_t i = 0; i < sizeof(harmful) / sizeof(*harmful); i++)
+		if (p->id == harmful[i] && !strcmp(p->service, w->was.name))
+			return 1u << i;
+	return 0;
+}
+
+/* Without memory, the watch misses the new regions. */
+static void follow_regions(struct watch *w, const struct trend *t)
+{
+	struct watch_region *r;
+
+	if (!t || t->region_count <= w->region_count ||
+	    !(r = reallocarray(w->region, t->region_count, sizeof(*r))))
+		return;
+	w->region = r;
+	while (w->region_count < t->region_count)
+		r[w->region_count++] = (struct watch_region){.record.is_region = true};
+}
+
+struct watch *watch_new(struct watch_context *c, const struct model_service *s)
+{
+	const struct trend *t = agent_trend(c->agent, s->name);
+	struct watch *w = calloc(1, sizeof(*w));
+	struct guard_counts *whole;
+	double seconds = 0;
+
+	if (!w)
+		return NULL;
+	w->was = *s;
+	whole = &w->facts.whole;
+	follow_regions(w, t);
+	for (size_t i = 0; t && i < w->region_count; i++) {
+		struct watch_region *r = &w->region[i];
+
+		r->total = t->region[i].total;
+		r->record.before = agent_trend_baseline(c->agent, &t->region[i]);
+		verdict_guard_add(whole, &r->record.before, 1);
+		seconds = MAX(seconds, r->record.before.n[GUARD_SECONDS]);
+	}
+	whole->n[GUARD_SECONDS] = seconds;
+	w->whole.before = *whole;
+	/* A summary does not tell an edge's release, but each flow has at least one packet. */
+	w->facts.has_blind_edge =
+		c->has_old_edge || 2 * whole->n[GUARD_PASSED] < whole->n[GUARD_FLOWS];
+	for (size_t i = 0; t && i < TREND_USES_MAX; i++)
+		if (agent_trend_is_used(c->agent, &t->use[i]) && offers(w, s, t->use[i].id))
+			w->used[w->facts.before.used++] = t->use[i].id;
+	w->facts.before = state_of(w, c, s);
+	for (size_t i = 0; i < c->problems->count; i++)
+		w->old_problems |= problem_bit(w, &c->problems->entry[i]);
+	return w;
+}
+
+void watch_free(struct watch *list)
+{
+	for (struct watch *next; list; list = next) {
+		next = list->next;
+		free(list->region);
+		free(list);
+	}
+}
+
+static bool is_ban(const struct history_item *item)
+{
+	struct model_filter f;
+
+	return !model_filter_decode(item->is.data, item->is.len, &f) && f.verb == DP_FILTER_DENY &&
+	       f.prefix.bits >= (ip_is_v4(&f.prefix.addr) ? 128 : 64);
+}
+
+static void note_limit(struct guard_facts *f, bool is_new, uint32_t pps)
+{
+	if (is_new && (!f->has_new_limits || pps < f->limit_pps))
+		f->limit_pps = pps;
+	f->has_new_limits |= is_new;
+}
+
+static void note_policy(struct guard_facts *f, const struct model_policy *was,
+			const struct model_policy *is)
+{
+	bool has_new_sources = is->prefix4 != was->prefix4 || is->prefix6 != was->prefix6;
+
+	note_limit(f, is->pps && is->pps != was->pps, is->pps);
+	note_limit(f, is->source_pps && (is->source_pps != was->source_pps || has_new_sources),
+		   is->source_pps);
+	note_limit(f, is->syn_pps && is->syn_pps != was->syn_pps, is->syn_pps);
+	note_limit(f, is->is_closed && !was->is_closed, 0);
+}
+
+void watch_item(struct watch *w, const struct history_item *item)
+{
+	struct guard_facts *f = &w->facts;
+	struct model_service s;
+
+	if (item->kind == MODEL_KIND_FILTER || item->kind == MODEL_KIND_LEASE) {
+		f->has_new_bans |= is_ban(item);
+		note_limit(f, !is_ban(item), 0);
+	} else if (item->kind == MODEL_KIND_BACKEND) {
+		f->has_new_backends |= item->is.len > 0;
+	} else if (item->kind == MODEL_KIND_SERVICE &&
+		   !model_service_decode(item->is.data, item->is.len, &s)) {
+		f->has_new_backends |= history_item_sets(item, "port");
+		note_policy(f, &w->was.policy, &s.policy);
+	}
+}
+
+static void describe(const struct watch *w, const char *region, struct guard_verdict v,
+		     char why[HISTORY_MESSAGE_MAX])
+{
+	if (v.harm)
+		snprintf(why, HISTORY_MESSAGE_MAX, "service %s%s%s: %s from %.0f%s to %.0f%s",
+			 w->was.name, *region ? " in region " : "", region, wording[v.harm].what,
+			 v.before, wording[v.harm].unit, v.after, wording[v.harm].unit);
+}
+
+bool watch_step(struct watch *w, struct watch_context *c, double seconds,
+		char why[HISTORY_MESSAGE_MAX])
+{
+	static const struct model_service removed;
+	const struct model_service *s = agent_service_find(c->agent, w->was.name) ?: &removed;
+	const struct trend *t = agent_trend(c->agent, w->was.name);
+	struct guard_counts whole = {.n[GUARD_SECONDS] = seconds};
+
+	why[0] = 0;
+	for (size_t i = 0; i < c->problems->count; i++)
+		if (w->facts.before.announced &&
+		    problem_bit(w, &c->problems->entry[i]) & ~w->old_problems)
+			snprintf(why, HISTORY_MESSAGE_MAX, "service %s has a new problem: %.140s",
+				 w->was.name, c->problems->entry[i].text);
+	w->facts.now = state_of(w, c, s);
+	w->facts.has_lost_address = has_lost_address(w, c, s);
+	follow_regions(w, t);
+	for (size_t i = 0; t && i < w->region_count; i++) {
+		struct guard_counts step = t->region[i].total;
+		struct watch_region *r = &w->region[i];
+
+		verdict_guard_add(&step, &r->total, -1);
+		verdict_guard_add(&whole, &step, 1);
+		r->total = t->region[i].total;
+		step.n[GUARD_SECONDS] = seconds;
+		describe(w, t->region[i].name, verdict_guard(&r->record, &w->facts, &step), why);
+	}
+	describe(w, "", verdict_guard(&w->whole, &w->facts, &whole), why);
+	return why[0];
+}

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/agent/guard/watch.h - collects the facts about one service of a guarded change, for edge/verdict/guard.h. */
+#ifndef EDGE_AGENT_GUARD_WATCH_H
+#define EDGE_AGENT_GUARD_WATCH_H
+
+#include "edge/agent/flows/trend.h"
+#include "edge/history/entry.h"
+#include "edge/route/announcers.h"
+
+struct watch {
+	struct model_service was;
+	uint32_t used[TREND_USES_MAX]; /* facts.before.used ids of outcome_report.used */
+	unsigned int old_problems;     /* a bit for each harmful problem that it had already */
+	struct guard_facts facts;
+	struct guard_record whole;
+	struct watch_region {
+		struct guard_counts total; /* at the last step */
+		struct guard_record record;
+	} * region; /* in the order of the trend */
+	size_t region_count;
+	struct watch *next;
+};
+
+/* Its release neither guards changes nor reports packets and ports. A summary does not tell. */
+bool watch_is_old(const struct route_node *n);
+bool watch_has_old_node(const struct agent *a);
+
+/* What all watches of one moment share. */
+struct watch_context {
+	const struct agent *agent;
+	const struct problem_list *problems;
+	struct route_announcers edges; /* the caller frees edges.edge */
+	bool has_old_edge, has_old_node;
+};
+struct watch_context watch_context(const struct agent *a, const struct problem_list *problems);
+
+/* The agent's world must not contain the change yet. NULL: no memory. */
+struct watch *watch_new(struct watch_context *c, const struct model_service *s);
+void watch_free(struct watch *list);
+/* Notes a part of the change that affects this service. */
+void watch_item(struct watch *w, const struct history_item *item);
+/* True: the service is harmed, and `why` has the figures. */
+bool watch_step(struct watch *w, struct watch_context *c, double seconds,
+		char why[HISTORY_MESSAGE_MAX]);
+
+#endif

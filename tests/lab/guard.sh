@@ -1,0 +1,97 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# A lab for guarded changes, with one service for each change. Source it after tests/net/net.sh.
+# The edges fra-1 and nyc-1 have a client each. The worker fra-2 has the backends and makes the changes.
+# MODE=summaries uses region summaries.
+declare -A VIP=()
+NEAR=() FAR=()
+APP=10.1.2.2
+
+# SERVICE|TRAFFIC|PATTERN OF THE REASON|COMMAND, in which @ is the service
+# shellcheck disable=SC2034 # the scripts read it
+HARMS=(
+	'pps|udp|dropped|service set @ pps=1'
+	'source-pps|tcp|dropped|service set @ source_pps=2'
+	'established|stream|dropped|service set @ pps=1'
+	'closed|tcp|dropped|service set @ closed=on --force'
+	'deny|udp|dropped|filter add deny 192.0.2.0/24 --service @ --force'
+	'one-region|udp|dropped|filter add deny 192.0.2.32/28 --service @ --force'
+	'vip|udp|clients use|service set @ --vip 198.51.100.254 --force'
+	'port|udp|clients use|service set @ --rm-port udp/7000 --force'
+	'removal|tcp|clients use|service rm @ --force'
+	'closed-port|tcp||service set @ --add-port tcp/7000:7009 --force'
+	'mute-port|udp||service set @ --add-port udp/7000:7003 --force'
+	'slow-port|udp|slow replies|service set @ --add-port udp/7000:7002 --force'
+	"check|udp|usable backend|backend set @ $APP --check tcp:port=7009 --force"
+	"dead-backend|tcp||backend add @ $APP:7009"
+	"last-backend|udp|usable backend|backend rm @ $APP --force"
+	"drain|tcp|usable backend|backend drain @ $APP --force"
+	'direct|tcp||service set @ return=direct'
+)
+
+# shellcheck disable=SC2034 # lab_conf reads the settings
+guard_lab() {
+	local node
+	lab_up
+	lab_region fra
+	lab_region nyc
+	for node in fra-1 fra-2 nyc-1; do
+		lab_node $node "${node%-*}"
+		printf -v "LAB_EXTRA[$node]" '[regions]\nmode = %s\n' "${MODE:-flat}"
+	done
+	LAB_PUBLIC['fra-2']=none
+	lab_client near fra
+	lab_client far nyc
+	lab_mesh
+	lab_start_all
+	lab_in r-fra nft "table ip provider { chain c { type filter hook forward priority -10; iifname fra-2 ip saddr $LAB_VIP4 drop; }; }"
+	lab_app server fra-2 tests/lab/guard_traffic.py serve
+	soon guard_app_listens
+}
+guard_app_listens() { lab_in fra-2 ss -Htln | grep -q :7000; }
+
+guard_service() { # NAME [TRAFFIC [SWING]]
+	VIP[$1]=198.51.100.$((${#VIP[@]} + 1))
+	{
+		lab_ctl fra-2 service add "$1" --vip "${VIP[$1]}" --port udp/7000 --port tcp/7000 --port udp/7001 &&
+			lab_ctl fra-2 backend add "$1" $APP
+	} >/dev/null 2>&1 || lab_die "cannot add the service $1"
+	[ -n "${2:-}" ] || return 0
+	NEAR+=("${VIP[$1]},7000,$2,20,${3:-1}")
+	FAR+=("${VIP[$1]},7000,$2,5,${3:-1}")
+}
+
+guard_traffic() { # SERVICE: returns when that one has had about ten seconds of traffic
+	soon passing nyc-1 ${#VIP[@]}
+	lab_app near near tests/lab/guard_traffic.py ask "${NEAR[@]}"
+	lab_app far far tests/lab/guard_traffic.py ask "${FAR[@]}"
+	soon guard_has_flows "$1"
+}
+guard_has_flows() { lab_ctl fra-2 --json route show "$1" | jq -e '.outcomes.flows > 200' >/dev/null; } # SERVICE
+
+# Writes the output, and then a line "exit CODE after MILLISECONDS ms", to $LAB_DIR/SERVICE.out.
+guard_change() { # SERVICE DURATION COMMAND
+	local words began=${EPOCHREALTIME/./}
+	read -ra words <<<"${3//@/$1}"
+	{
+		lab_ctl fra-2 "${words[@]}" --guard "$2"
+		echo "exit $? after $(((${EPOCHREALTIME/./} - began) / 1000)) ms"
+	} >"$LAB_DIR/$1.out" 2>&1
+}
+
+guard_each() { # FUNCTION ROW...: calls it with the fields of each row
+	local row fields
+	for row in "${@:2}"; do
+		IFS='|' read -ra fields <<<"$row"
+		"$1" "${fields[@]}"
+	done
+}
+guard_add_row() { guard_service "$1" "$2"; }
+guard_start_row() {
+	guard_change "$1" "${GUARD:-60s}" "$4" &
+	CHANGES+=($!)
+}
+guard_wait() {
+	wait "${CHANGES[@]}"
+	CHANGES=()
+}

@@ -1,0 +1,59 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# A guard reverts harmful changes and keeps harmless ones, even if its terminal or its node dies.
+# Long: each guard watches traffic for several seconds
+. tests/net/net.sh
+# shellcheck source=tests/lab/guard.sh
+. tests/lab/guard.sh
+
+HARMLESS=(
+	'roomy|tcp|no harm|service set @ pps=5000'
+	'ban|udp|no harm|filter add deny 192.0.2.34/32 --service @'
+	'unused|lossy|no harm|service set @ --rm-port udp/7001 --force'
+	'one-way|log|"state"*"kept"|--json service set @ pps=5000'
+	'idle||too little traffic|service set @ pps=5000'
+)
+says() { like "$(<"$LAB_DIR/$1.out")" "$2"; } # SERVICE PATTERN
+is_reverted() { ok "$1 is reverted" says "$1" "*was reverted*service $1*$3*exit 1 *"; }
+is_kept() { ok "$1 is kept" says "$1" "*$3*exit 0 *"; }
+answers() { is "$(printf ask | udp_ask near "${VIP[$1]}" 7000)" ask; } # SERVICE
+has_limit() { is "$(lab_ctl "$1" export | sed -n "/^\[service $2\]/,/^$/s/^pps = //p")" "$3"; } # NODE SERVICE PPS
+prints() { like "$(lab_ctl "${@:2}")" "$1"; } # PATTERN NODE ARG...
+abandon() { # NODE SERVICE PPS: starts a guarded change, and kills its edgectl
+	"$OUT/edgectl" --socket "$LAB_DIR/$1/edged.sock" service set "$2" "pps=$3" --guard 10m >/dev/null 2>&1 &
+	local pid=$!
+	soon has_limit fra-1 "$2" "$3"
+	kill $pid
+	wait $pid
+}
+
+guard_lab
+guard_each guard_add_row "${HARMS[@]}" "${HARMLESS[@]}" 'terminal|udp' 'conflict|udp'
+guard_traffic pps
+guard_each guard_start_row "${HARMS[@]}" 'conflict|||service set @ pps=1'
+soon has_limit fra-2 conflict 1
+lab_ctl fra-2 service set conflict pps=2 >/dev/null
+GUARD=10s guard_each guard_start_row "${HARMLESS[@]}"
+abandon nyc-1 terminal 1
+guard_wait
+guard_each is_reverted "${HARMS[@]}"
+guard_each is_kept "${HARMLESS[@]}"
+for service in closed deny vip port removal mute-port check last-backend drain; do
+	ok "the clients of $service are served again" soon answers $service
+done
+ok 'a guard outlasts its terminal' soon has_limit fra-1 terminal ''
+ok 'a revert that fails is an error' says conflict '*could not be reverted*exit 1 *'
+ok '... and a problem on other nodes' soon prints '*revert_failed*' fra-1 --json status
+
+abandon nyc-1 terminal 6000
+lab_kill nyc-1 edged KILL
+lab_start nyc-1 edged
+ok 'a restart of the writer reverts its change' soon has_limit fra-1 terminal ''
+
+abandon fra-2 terminal 7000
+soon prints '*7000*' nyc-1 history terminal
+lab_kill fra-2 edged KILL
+ok "another node reverts a dead writer's change" soon has_limit nyc-1 terminal ''
+ok '... and records why' soon prints '*fra-2 was lost*' fra-1 history terminal
+ok "that writer's kept change stays" has_limit nyc-1 roomy 5000
+tap_end
