@@ -72,6 +72,7 @@ static void pass_ms(uint64_t ms)
 static void mesh_start(struct node *n)
 {
 	node_start(n, false);
+	own_begin(n->core); /* its head tells the others which earlier records are gone */
 	on(n);
 }
 
@@ -129,9 +130,9 @@ static size_t deliver(struct node *from, struct node *to, uint32_t pct)
 	for (size_t i = 0; from != to && i < table->rec_count; i++) {
 		const struct record *r = RBLOB_RECORD(table->recs[order[i]]->blob);
 
-		if (below(100) < pct &&
-		    (record_scope_of(r->kind) == RECORD_SHARED ||
-		     (r->kind <= MODEL_KIND_BACKEND && node_id_cmp(&r->writer, &to->agent->self))))
+		if (below(100) < pct && (record_scope_of(r->kind) == RECORD_SHARED ||
+					 (record_scope_of(r->kind) == RECORD_OWN &&
+					  node_id_cmp(&r->writer, &to->agent->self))))
 			taken += core_offer_record(to->core, r, TABLE_SYNCED) > 0;
 		pump();
 	}
