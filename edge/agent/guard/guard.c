@@ -306,6 +306,7 @@ const struct guard_progress *agent_guard_progress(struct agent *a, uint32_t id)
 	return g && g->is_judge ? &g->progress : NULL;
 }
 
+/* Problems are public, and the cause of the failure may quote a private field. */
 void agent_guard_problems(const struct agent *a, struct problem_list *l)
 {
 	char id[9];
@@ -315,8 +316,8 @@ void agent_guard_problems(const struct agent *a, struct problem_list *l)
 		    agent_now_ms(a) - g->ended_ms > FAILURE_SHOWN_MS)
 			continue;
 		snprintf(id, sizeof(id), "%08x", g->id);
-		problem_add(l, PROBLEM_REVERT_FAILED, PROBLEM_OF(.item = id), "%s; %s",
-			    g->progress.reason, g->progress.failure);
+		problem_add(l, PROBLEM_REVERT_FAILED, PROBLEM_OF(.item = id),
+			    "change %s could not be reverted: %s", id, g->progress.reason);
 	}
 }
 
