@@ -51,7 +51,7 @@ static int show_end(const struct ectl_line *l, const msgpack_object *r, struct e
 	if (!is_in(r, "reverted"))
 		ectl_error_line("edgectl: %s", ectl_str(r, "failure"));
 	err_set(e, -ECANCELED, "change %s %s reverted: %s", id,
-		is_in(r, "reverted") ? "was" : "could not be", reason);
+		is_in(r, "reverted") ? "was" : "could not be fully", reason);
 	return CTL_REFUSED;
 }
 

@@ -7,7 +7,8 @@
 
 #include "cmd/edgectl/edgectl.h"
 
-#define SEQUEL_POLLS 100 /* of 100 ms; another node gives up on an undo after 5 s */
+#define RECENT_CHANGES 50 /* among which an undo looks for its own entries */
+#define SEQUEL_POLLS 100  /* of 100 ms; another node gives up on an undo after 5 s */
 
 static const char *value_of(const msgpack_object *field, const char *key)
 {
@@ -41,7 +42,7 @@ static void show_relation(const msgpack_object *c)
 		{"undo", "undoes"},
 		{"revert", "the guard reverts"},
 		{"sequel", "follows the undo"},
-		{"merge", "merges the concurrent change"},
+		{"merge", "merges concurrent changes, among them"},
 		{"kept", "the guard keeps"},
 		{"resolved", "accepts the conflicts of"},
 	};
@@ -106,6 +107,25 @@ static int await_sequel(struct ctl_client *c, const char *id, const msgpack_obje
 	}
 }
 
+/* Shows the objects of an undo, and those of its sequel. */
+static int show_restored(struct ctl_client *c, const char *id, struct err *e)
+{
+	const struct ctl_args newest = {.has = CTL_BIT(count), .count = RECENT_CHANGES};
+	const msgpack_object *r;
+	int rc = ectl_call(c, "change.list", &newest, &r, e);
+
+	for (size_t i = rc ? 0 : ectl_count(r, "changes"); i--;) {
+		const msgpack_object *x = ectl_at(r, "changes", i);
+		bool is_sequel = !strcmp(ectl_str(x, "type"), "sequel");
+
+		if (strcmp(ectl_str(x, is_sequel ? "refers_to" : "id"), id) != 0)
+			continue;
+		for (size_t k = 0; k < ectl_count(x, "objects"); k++)
+			show_object(ectl_at(x, "objects", k));
+	}
+	return rc;
+}
+
 static int run_undo(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		    struct err *e)
 {
@@ -114,8 +134,9 @@ static int run_undo(const struct ectl_line *l, struct ctl_client *c, enum ectl_e
 
 	if (rc)
 		return rc;
-	if (!l->args.guard) /* ectl_guard() has kept it */
-		ctl_keep_result(c);
+	if (!l->args.guard)	    /* ectl_guard() has kept it */
+		if (!l->args.guard) /* a guard has already kept it */
+			ctl_keep_result(c);
 	if (ectl_has(result, "change"))
 		rc = await_sequel(c, ectl_str(result, "change"), &entry, e);
 	if (rc)
@@ -130,9 +151,7 @@ static int run_undo(const struct ectl_line *l, struct ctl_client *c, enum ectl_e
 				"backends when it is back",
 				ectl_str(entry, "waits_for"));
 	ectl_answer(l, result, ret_exit);
-	for (size_t i = 0; !l->is_json && i < ectl_count(entry, "objects"); i++)
-		show_object(ectl_at(entry, "objects", i));
-	return 0;
+	return l->is_json || !entry ? 0 : show_restored(c, ectl_str(result, "change"), e);
 }
 
 const struct ectl_command ectl_history_commands[] = {

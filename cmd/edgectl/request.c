@@ -19,8 +19,12 @@ void ectl_print_json_line(const json_t *j)
 	putchar('\n');
 }
 
+static char change_id[ECTL_TEXT_MAX]; /* of the change that this command has made */
+
 void ectl_print_json(json_t *j)
 {
+	if (change_id[0])
+		json_object_set_new(j, "change", ectl_need(ctl_text_json(change_id)));
 	if (ectl_guard_result)
 		(void)json_object_set(j, "guard", ectl_guard_result); /* the exit code tells too */
 	if (!j || json_dumpf(j, stdout, JSON_INDENT(2) | json_flags())) {
@@ -76,10 +80,15 @@ int ectl_change(const struct ectl_line *l, struct ctl_client *c, const char *met
 	while ((rc = ectl_call(c, method, &a, ret_result, e)) == CTL_REFUSED &&
 	       (a.has & refused_parameter(e)))
 		a.has &= ~refused_parameter(e);
+	if (!rc)
+		ectl_text(*ret_result, "change", change_id);
 	if (!rc && ectl_has(*ret_result, "warning"))
 		ectl_error_line("edgectl: warning: %s", ectl_str(*ret_result, "warning"));
 	if (!rc && a.guard && ectl_has(*ret_result, "change"))
 		rc = ectl_guard(l, c, ectl_str(*ret_result, "change"), e);
+	else if (!rc && a.guard && strcmp(a.verb, "look") != 0 &&
+		 !ectl_count(*ret_result, "faults"))
+		ectl_error_line("edgectl: warning: nothing was changed, so nothing is guarded");
 	return rc;
 }
 

@@ -113,7 +113,8 @@ void agent_node_restore(struct agent *a, const char *name, const struct agent_re
 
 /* It is valid until the loop runs on. */
 const struct history *agent_change_log(struct agent *a);
-/* id 0: the newest command that is not undone. `type` is HISTORY_UNDO or HISTORY_REVERT. -EBUSY: a later change conflicts. */
+/* id 0: the newest command that is not undone. `type` is HISTORY_UNDO or HISTORY_REVERT. -EBUSY: a later change conflicts.
+ * A revert leaves out such fields instead, and names one in the receipt's warning. */
 void agent_undo(struct agent *a, uint32_t id, enum history_type type,
 		const struct agent_request *q);
 /* Accepts the values in effect for all open conflicts. */

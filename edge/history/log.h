@@ -34,7 +34,7 @@ void history_free(struct history *h);
 /* The newest entry if `e` is NULL, and otherwise the next older one. NULL at the end. */
 const struct history_entry *history_next(const struct history *h, const struct history_entry *e);
 #define HISTORY_EACH(e, h)                                                                         \
-	for (const struct history_entry *e = history_next(h, NULL); (e); (e) = history_next(h, e))
+	for (const struct history_entry *(e) = history_next(h, NULL); (e); (e) = history_next(h, e))
 const struct history_entry *history_find(const struct history *h, uint32_t id);
 bool history_has_id(const struct history *h, uint32_t id); /* even if incomplete or expired */
 
@@ -61,5 +61,10 @@ const struct history_item *history_last_write(const struct history *h,
 					      const struct history_item *like, const char *field,
 					      const struct node_id *owner,
 					      const struct history_entry **ret_entry);
+/* The same, among the entries that are older than *at. It moves *at to the result. */
+const struct history_item *history_write_before(const struct history *h,
+						const struct history_entry **at,
+						const struct history_item *like, const char *field,
+						const struct node_id *owner);
 
 #endif

@@ -70,21 +70,30 @@ const struct history_entry *history_awaited(const struct history *h, const struc
 	return owned;
 }
 
-const struct history_item *history_last_write(const struct history *h,
-					      const struct history_item *like, const char *field,
-					      const struct node_id *owner,
-					      const struct history_entry **ret_entry)
+const struct history_item *history_write_before(const struct history *h,
+						const struct history_entry **at,
+						const struct history_item *like, const char *field,
+						const struct node_id *owner)
 {
-	HISTORY_EACH (e, h) {
+	for (const struct history_entry *e = history_next(h, *at); e; e = history_next(h, e)) {
 		if (like->kind == MODEL_KIND_BACKEND && node_id_cmp(&e->writer, owner))
 			continue;
 		for (const struct history_item *i = e->item; i < e->item + e->count; i++) {
 			if (i->role != HISTORY_WRITE || !history_is_same_object(i, like) ||
 			    (field && !history_item_sets(i, field)))
 				continue;
-			*ret_entry = e;
+			*at = e;
 			return i;
 		}
 	}
 	return NULL;
+}
+
+const struct history_item *history_last_write(const struct history *h,
+					      const struct history_item *like, const char *field,
+					      const struct node_id *owner,
+					      const struct history_entry **ret_entry)
+{
+	*ret_entry = NULL;
+	return history_write_before(h, ret_entry, like, field, owner);
 }

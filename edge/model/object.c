@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <time.h>
 
 #include "bpf/abi/dp_abi.h"
 #include "edge/model/settings.h"
@@ -91,6 +92,15 @@ static void add_number(struct model_fields *f, const char *name, uint64_t number
 	add_field(f, name, number ? text : "");
 }
 
+static void add_time(struct model_fields *f, const char *name, time_t unix_s)
+{
+	char text[48];
+	struct tm tm;
+
+	if (unix_s && gmtime_r(&unix_s, &tm) && strftime(text, sizeof(text), "%FT%TZ", &tm))
+		add_field(f, name, text);
+}
+
 void model_fields_of(const struct model_declared *d, struct model_fields *f)
 {
 	struct model_line line;
@@ -118,7 +128,7 @@ void model_fields_of(const struct model_declared *d, struct model_fields *f)
 			  : d->override.part == MODEL_DRAIN_BACKENDS ? "backends only"
 								     : "yes");
 		add_field(f, "reason", d->override.reason);
-		add_number(f, "expires_unix_s", d->override.expires_unix_s);
+		add_time(f, "until", (time_t)d->override.expires_unix_s);
 		break;
 	case MODEL_KIND_WEIGHT:
 		add_number(f, "weight", d->weight_order.weight);

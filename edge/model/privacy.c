@@ -7,10 +7,9 @@
 
 bool model_field_is_public(uint8_t kind, const char *name)
 {
-	static const char *const shown[] = {"ports",	"weight",    "standby",
-					    "outbound", "max_conns", "max_client_conns",
-					    "draining", "drained",   "expires_unix_s",
-					    "action",	"seconds",   "removed"};
+	static const char *const shown[] = {"ports",	 "weight",	     "standby",	 "outbound",
+					    "max_conns", "max_client_conns", "draining", "drained",
+					    "until",	 "action",	     "seconds",	 "removed"};
 
 	for (size_t i = 0; i < sizeof(shown) / sizeof(shown[0]); i++)
 		if (!strcmp(name, shown[i]))

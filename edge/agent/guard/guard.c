@@ -22,6 +22,7 @@ struct guard {
 	bool is_judge, is_witness;
 	uint64_t began_ms, step_ms, stepped_ms, ended_ms;
 	uint64_t writer_lost_ms, orphaned_ms;
+	uint64_t ended_order; /* of the newest entry at that time */
 	struct watch *watches;
 	struct guard_progress progress;
 	UT_hash_handle hh;
@@ -140,8 +141,9 @@ static void on_answer(int status, const char *text, void *arg)
 /* A revert that fails is recorded too, so that no other node repeats it. A keep that fails is repeated at the next tick. */
 static void conclude(struct agent *a, struct guard *g, enum guard_phase phase, const char *reason)
 {
-	struct agent_request q = {on_answer, a->guards, .author = "guard", .is_root = true,
-				  .is_forced = true};
+	struct agent_receipt receipt = {0};
+	struct agent_request q = {on_answer,	     a->guards,	      &receipt,
+				  .author = "guard", .is_root = true, .is_forced = true};
 	bool is_harmful = phase == GUARD_REVERTED;
 	char name[16];
 
@@ -156,9 +158,15 @@ static void conclude(struct agent *a, struct guard *g, enum guard_phase phase, c
 	if (phase != GUARD_REVERTED && agent_history_note(a, HISTORY_KEPT, g->id, &q) &&
 	    !is_harmful)
 		return;
+	if (phase == GUARD_REVERTED && receipt.warning[0]) {
+		phase = GUARD_NOT_REVERTED;
+		snprintf(g->progress.failure, sizeof(g->progress.failure), "%.199s",
+			 receipt.warning);
+	}
 	end(a, g, phase, reason);
+	g->ended_order = agent_change_log(a)->last_order;
 	snprintf(name, sizeof(name), "change %08x", g->id);
-	const char *verb = phase == GUARD_REVERTED ? "reverted" : "kept";
+	const char *verb = phase == GUARD_REVERTED || receipt.warning[0] ? "reverted" : "kept";
 
 	agent_say(a, "change", &a->self, name, "is %s: %s", verb, q.message)->tone =
 		is_harmful ? REPORT_BAD : REPORT_GOOD;
@@ -194,6 +202,15 @@ static void keep(struct agent *a, struct guard *g)
 	size_t judged = 0, quiet = 0;
 
 	for (const struct watch *w = g->watches; w; w = w->next) {
+		if (w->facts.has_lost_address && verdict_guard_has_traffic(&w->whole)) {
+			snprintf(reason, sizeof(reason),
+				 "service %s has kept most of its traffic, but the guard cannot "
+				 "tell "
+				 "whether the removed address or ports had clients",
+				 w->was.name);
+			conclude(a, g, GUARD_UNJUDGED, reason);
+			return;
+		}
 		judged += verdict_guard_has_traffic(&w->whole);
 		quiet += !verdict_guard_has_traffic(&w->whole);
 	}
@@ -207,7 +224,8 @@ static void keep(struct agent *a, struct guard *g)
 	if (judged)
 		conclude(a, g, GUARD_KEPT, reason);
 	else
-		conclude(a, g, GUARD_UNJUDGED, "there was too little traffic to judge it");
+		conclude(a, g, GUARD_UNJUDGED,
+			 "there was too little traffic before or after it to judge it");
 }
 
 /* True: a service is harmed. */
@@ -232,6 +250,17 @@ static bool step(struct agent *a, struct guard *g, const struct problem_list *pr
 	return is_harmed;
 }
 
+/* A harm that begins just before the end gets the steps that it needs. */
+static bool is_in_doubt(const struct guard *g)
+{
+	for (const struct watch *w = g->watches; w; w = w->next)
+		for (size_t harm = GUARD_HARM_OFF_AIR; harm <= GUARD_HARM_REFUSED; harm++)
+			if (w->whole.streak[harm].steps)
+				return g->progress.elapsed_ms <
+				       g->progress.duration_ms + GUARD_STREAK_STEPS * g->step_ms;
+	return false;
+}
+
 static void judge(struct agent *a, struct guard *g, const struct problem_list *problems)
 {
 	const struct takeover_facts f = count_nodes(a, g);
@@ -241,6 +270,8 @@ static void judge(struct agent *a, struct guard *g, const struct problem_list *p
 	g->progress.elapsed_ms = now_ms - g->began_ms;
 	if (now_ms + HALF_TICK_MS >= g->stepped_ms + g->step_ms && step(a, g, problems, why))
 		conclude(a, g, GUARD_REVERTED, why);
+	else if (is_in_doubt(g))
+		return;
 	else if (now_ms >= f.due_ms && verdict_may_keep(&f))
 		keep(a, g);
 	else if (now_ms >= f.due_ms + MAJORITY_WAIT_MS)
@@ -307,13 +338,28 @@ const struct guard_progress *agent_guard_progress(struct agent *a, uint32_t id)
 }
 
 /* Problems are public, and the cause of the failure may quote a private field. */
+/* An operator or another guard has since changed one of the objects. */
+static bool is_taken_over(const struct history *h, const struct guard *g)
+{
+	const struct history_entry *guarded = history_find(h, g->id);
+
+	for (const struct history_entry *e = history_next(h, NULL);
+	     guarded && e && e->head.order > g->ended_order; e = history_next(h, e))
+		for (size_t i = 0; e->type <= HISTORY_REVERT && i < e->count; i++)
+			for (size_t k = 0; k < guarded->count; k++)
+				if (history_is_same_object(&e->item[i], &guarded->item[k]))
+					return true;
+	return false;
+}
+
 void agent_guard_problems(const struct agent *a, struct problem_list *l)
 {
 	char id[9];
 
 	for (const struct guard *g = a->guards->by_id; g; g = g->hh.next) {
 		if (g->progress.phase != GUARD_NOT_REVERTED ||
-		    agent_now_ms(a) - g->ended_ms > FAILURE_SHOWN_MS)
+		    agent_now_ms(a) - g->ended_ms > FAILURE_SHOWN_MS ||
+		    is_taken_over(&a->ops->history, g))
 			continue;
 		snprintf(id, sizeof(id), "%08x", g->id);
 		problem_add(l, PROBLEM_REVERT_FAILED, PROBLEM_OF(.item = id),

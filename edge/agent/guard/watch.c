@@ -10,10 +10,8 @@
 
 /* Other detectors find these harms, which the counts may miss. */
 static const enum problem harmful[] = {
-	PROBLEM_CLIENTS_UNSERVED,
-	PROBLEM_SERVICE_FULL,
-	PROBLEM_REPLIES_LOST,
-	PROBLEM_DIRECT_REPLIES_LOST,
+	PROBLEM_CLIENTS_UNSERVED, PROBLEM_ALL_CLIENTS_DENIED,  PROBLEM_SERVICE_FULL,
+	PROBLEM_REPLIES_LOST,	  PROBLEM_DIRECT_REPLIES_LOST,
 };
 
 static const struct {
@@ -169,8 +167,12 @@ static struct guard_state state_of(const struct watch *w, struct watch_context *
 
 static unsigned int problem_bit(const struct watch *w, const struct problem_entry *p)
 {
+	bool is_concerned = p->service[0] || !p->family
+				    ? !strcmp(p->service, w->was.name)
+				    : model_service_has_family(&w->was, p->family);
+
 	for (size_t i = 0; i < sizeof(harmful) / sizeof(*harmful); i++)
-		if (p->id == harmful[i] && !strcmp(p->service, w->was.name))
+		if (p->id == harmful[i] && is_concerned)
 			return 1u << i;
 	return 0;
 }

@@ -24,23 +24,23 @@ struct commit {
 };
 
 int agent_change_encode(const struct agent_changes *c, const struct agent_change_one *one,
-			uint8_t value[RECORD_VALUE_MAX])
+			uint8_t ret_value[RECORD_VALUE_MAX])
 {
 	struct model_declared d = *(one->is ?: one->was);
-	uint8_t buf[RECORD_VALUE_MAX];
+	uint8_t value[RECORD_VALUE_MAX];
 	int len;
 
 	if (one->kind == RECORD_KIND_REMOVAL) {
-		memcpy(value, one->original.data, one->original.len);
+		memcpy(ret_value, one->original.data, one->original.len);
 		return (int)one->original.len;
 	}
 	if (one->kind == MODEL_KIND_LEASE)
 		d.filter.lease.is_lifted = !one->is;
-	len = model_object_encode(&d, buf);
+	len = model_object_encode(&d, value);
 	if (len > 0 && one->original.len)
-		return model_merge(one->kind, one->original, (struct model_bytes){buf, (size_t)len},
-				   value);
-	return agent_record_merge(c->agent, one->kind, one->key, buf, len, value);
+		return model_merge(one->kind, one->original,
+				   (struct model_bytes){value, (size_t)len}, ret_value);
+	return agent_record_merge(c->agent, one->kind, one->key, value, len, ret_value);
 }
 
 static int put_record(const struct agent_changes *c, const struct agent_change_one *one)

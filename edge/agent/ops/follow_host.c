@@ -86,7 +86,7 @@ static bool move(struct agent *a, const struct own_backend *old)
 	move_targets(a, &old->model.addr, &b->addr); /* for a change while edged was stopped */
 	agent_ops_refresh(a);
 	snprintf(from, sizeof(from), "%s", old->key);
-	agent_order_key(a->cfg.self.name, from, order_key);
+	agent_order_key(a->cfg.self.name, old->key, order_key);
 	drain = agent_fact_find(a, NULL, MODEL_KIND_OVERRIDE, order_key);
 	b->is_draining |= drain && !drain->override.expires_unix_s;
 	if (!agent_own_find(a, model_object_key(&d, to)))

@@ -89,7 +89,7 @@ bool agent_backend_needs_root(const struct model_backend *was, const struct mode
 int agent_commit(struct agent_changes *c, const char *text);
 /* Returns the length of the record's new value, or a negative errno. */
 int agent_change_encode(const struct agent_changes *c, const struct agent_change_one *one,
-			uint8_t value[RECORD_VALUE_MAX]);
+			uint8_t ret_value[RECORD_VALUE_MAX]);
 
 /* ---- history.c, merge.c, conflicts.c and undo.c */
 bool agent_kind_merges(uint8_t kind); /* several nodes may write such a record at the same time */

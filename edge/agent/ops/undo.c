@@ -15,6 +15,8 @@ struct undo {
 	const struct history *history;
 	const struct history_entry *entry; /* whose items are being reverted */
 	uint64_t last_slot;		   /* that a restored lease has taken */
+	bool skips_conflicts;		   /* a guard reverts as much as it can */
+	struct err conflict;		   /* the last one */
 };
 
 /* One object before the change, after it, and now. */
@@ -32,8 +34,10 @@ static void refuse(struct undo *u, const struct history_item *i, const char *fie
 	if (history_last_write(u->history, i, field, &u->entry->writer, &later) &&
 	    later->head.order > u->entry->head.order)
 		snprintf(advice, sizeof(advice), "; see change %08x", later->head.id);
-	agent_changes_fault(&u->set, SIZE_MAX, -EBUSY, "a later change conflicts: %.70s %s%s",
-			    history_subject_of(i).name, what, advice);
+	err_set(&u->conflict, -EBUSY, "a later change conflicts: %.70s %s%s",
+		history_subject_of(i).name, what, advice);
+	if (!u->skips_conflicts)
+		agent_changes_fault(&u->set, SIZE_MAX, -EBUSY, "%s", u->conflict.text);
 }
 
 static void refuse_field(struct undo *u, const struct history_item *i, const char *field,
@@ -43,6 +47,20 @@ static void refuse_field(struct undo *u, const struct history_item *i, const cha
 
 	snprintf(what, sizeof(what), "now has %.24s=%.48s", field, history_value_text(value));
 	refuse(u, i, field, what);
+}
+
+/* The former value may come from a change whose guard had to leave it, because this change had replaced it. */
+static void skip_reverted(const struct undo *u, const struct history_item *like, const char *field,
+			  struct model_declared *result)
+{
+	const struct history_entry *e = u->entry, *by;
+	const struct history_item *i;
+	struct model_declared was;
+
+	while ((i = history_write_before(u->history, &e, like, field, &u->entry->writer)) &&
+	       (by = history_undone_by(u->history, e)) && by->type == HISTORY_REVERT &&
+	       by->head.order > u->entry->head.order && model_object_decode(i->kind, i->was, &was))
+		model_field_copy(result, &was, field);
 }
 
 /* Turns s->now into the result of the undo. Returns false if the object stays as it is. */
@@ -58,8 +76,10 @@ static bool revert(struct undo *u, const struct history_item *i, struct states *
 	}
 	if (!s->was || !s->is) {
 		model_diff_begin(&d, s->was ?: s->is, s->now);
-		if (s->now && model_diff_next(&d))
+		if (s->now && model_diff_next(&d)) {
 			refuse_field(u, i, d.name, d.is);
+			return false;
+		}
 		is_changed = !s->now != !s->was;
 		s->now = s->was;
 		return is_changed;
@@ -71,6 +91,7 @@ static bool revert(struct undo *u, const struct history_item *i, struct states *
 
 		if (!strcmp(value, d.is)) {
 			model_field_copy(s->now, s->was, d.name);
+			skip_reverted(u, i, d.name, s->now);
 			is_changed = true;
 		} else if (strcmp(value, d.was) != 0) {
 			refuse_field(u, i, d.name, value);
@@ -123,7 +144,8 @@ static void undo_lease(struct undo *u, const struct history_item *i, struct stat
 	agent_change_put(&u->set, s->was);
 }
 
-static void restore_drain(struct undo *u, const char *key, const struct model_override *o)
+/* Returns false if the drain has expired meanwhile. */
+static bool restore_drain(struct undo *u, const char *key, const struct model_override *o)
 {
 	const struct fact *countdown =
 		agent_fact_get(u->set.agent, NULL, MODEL_KIND_COUNTDOWN, key);
@@ -133,8 +155,11 @@ static void restore_drain(struct undo *u, const char *key, const struct model_ov
 		.kind = MODEL_KIND_COUNTDOWN,
 		.countdown = {o->expires_unix_s, end_ms > now_ms ? end_ms - now_ms : 0}};
 
-	if (o->expires_unix_s && !is_counted)
+	if (is_counted)
+		return countdown->end_ms > agent_now_ms(u->set.agent);
+	if (d.countdown.left_ms)
 		agent_change(&u->set, d.kind, key, &d);
+	return !o->expires_unix_s || d.countdown.left_ms;
 }
 
 /* With summaries, the history is all that this node knows of a distant backend. */
@@ -196,8 +221,11 @@ static void undo_item(struct undo *u, const struct history_item *i)
 	} else if (i->kind == MODEL_KIND_LEASE) {
 		undo_lease(u, i, &s);
 	} else if (i->kind == MODEL_KIND_BACKEND ? undo_backend(u, i, &s) : revert(u, i, &s)) {
-		if (i->kind == MODEL_KIND_OVERRIDE && s.now)
-			restore_drain(u, i->key, &s.now->override);
+		if (i->kind == MODEL_KIND_OVERRIDE && s.now &&
+		    !restore_drain(u, i->key, &s.now->override))
+			s.now = NULL;
+		if (!s.now && !s.is)
+			return;
 		one = agent_change(&u->set, i->kind, i->key, s.now);
 		if (!s.is)
 			one->original = i->was;
@@ -312,6 +340,7 @@ void agent_undo(struct agent *a, uint32_t id, enum history_type type, const stru
 		return;
 	}
 	u.set.refers = e->head.id;
+	u.skips_conflicts = type == HISTORY_REVERT;
 	u.set.is_former_state = is_last_change(u.history, e);
 	if (node_id_cmp(&e->writer, &a->self) && !agent_may_lease(a, &a->self))
 		agent_changes_fault(&u.set, SIZE_MAX, -EPERM, "%s", agent_record_error(-EPERM));
@@ -326,6 +355,8 @@ void agent_undo(struct agent *a, uint32_t id, enum history_type type, const stru
 				 u.set.fault.text);
 	else
 		(void)agent_changes_do(&u.set, text); /* it answers */
+	if (u.skips_conflicts && q->receipt)
+		memcpy(q->receipt->warning, u.conflict.text, sizeof(u.conflict.text));
 	agent_changes_free(&u.set);
 }
 
@@ -348,6 +379,7 @@ static void write_sequel(struct agent *a, const struct history_entry *undo,
 
 	memcpy(q.author, undo->author, sizeof(q.author));
 	u.set.is_former_state = is_overdue && is_last_change(u.history, owned);
+	u.skips_conflicts = undo->type == HISTORY_REVERT;
 	undo_items(&u, owned, true);
 	if (agent_command_check(&u.set) && is_overdue) {
 		snprintf(q.message, sizeof(q.message), "%s", u.set.fault.text);

@@ -13,6 +13,7 @@ HARMLESS=(
 	'one-way|log|"state"*"kept"|--json service set @ pps=5000'
 	'idle||too little traffic|service set @ pps=5000'
 )
+HARMS+=('no-traffic||rejects all clients|filter add deny 0.0.0.0/0 --service @')
 says() { like "$(<"$LAB_DIR/$1.out")" "$2"; } # SERVICE PATTERN
 is_reverted() { ok "$1 is reverted" says "$1" "*was reverted*service $1*$3*exit 1 *"; }
 is_kept() { ok "$1 is kept" says "$1" "*$3*exit 0 *"; }
@@ -30,9 +31,9 @@ abandon() { # NODE SERVICE PPS: starts a guarded change, and kills its edgectl
 guard_lab
 guard_each guard_add_row "${HARMS[@]}" "${HARMLESS[@]}" 'terminal|udp' 'conflict|udp'
 guard_traffic pps
-guard_each guard_start_row "${HARMS[@]}" 'conflict|||service set @ pps=1'
+guard_each guard_start_row "${HARMS[@]}" 'conflict|||service set @ pps=1 hop_pps=77'
 soon has_limit fra-2 conflict 1
-lab_ctl fra-2 service set conflict pps=2 >/dev/null
+LATER=$(lab_ctl fra-2 --json service set conflict pps=2 | jq -r .change)
 GUARD=10s guard_each guard_start_row "${HARMLESS[@]}"
 abandon nyc-1 terminal 1
 guard_wait
@@ -42,8 +43,11 @@ for service in closed deny vip port removal mute-port check last-backend drain; 
 	ok "the clients of $service are served again" soon answers $service
 done
 ok 'a guard outlasts its terminal' soon has_limit fra-1 terminal ''
-ok 'a revert that fails is an error' says conflict '*could not be reverted*exit 1 *'
+ok 'a revert that fails is an error' says conflict '*could not be fully reverted*exit 1 *'
 ok '... and a problem on other nodes' soon prints '*revert_failed*' fra-1 --json status
+ok '... but the other field is reverted' soon prints '*hop_pps: 77 -> (default)*' fra-2 history conflict
+ok 'an undo of the later change skips the harmful value' prints '*pps: 2 -> (default)*' fra-2 undo "$LATER"
+ok '... and ends the problem' soon reports_no_problem fra-1 'test("revert")'
 
 abandon nyc-1 terminal 6000
 lab_kill nyc-1 edged KILL

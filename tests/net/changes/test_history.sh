@@ -57,7 +57,7 @@ ok 'the export is as before' soon exports nyc-1 "$BEFORE"
 
 change apply /dev/null --prune --yes
 ok 'an empty file removes everything' exports nyc-1 ''
-ok 'another node undoes that' shows 'added service game' ams-1 undo "$ID"
+ok 'another node undoes that' shows 'added service game*added backend game' ams-1 undo "$ID"
 ok '... with the backend' soon exports nyc-1 "$BEFORE"
 ok '... which serves again' soon answers $VIP
 

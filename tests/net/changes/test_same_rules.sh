@@ -24,7 +24,7 @@ counts() { is "$(ctl --json "${@:3}" | jq "$2 | length")" "$1"; } # COUNT FILTER
 ctl service add camera --vip 198.51.100.8 --port tcp/80 >/dev/null
 ok 'a backend relays to localhost' ctl backend add camera "$(lab_addr4 a):9000" --proxy localhost:8080
 ok 'a port that its target lacks is refused' is_refused 'lists no port for tcp/443' service set camera --add-port tcp/443
-ok 'publish adds two backends' ctl publish both udp/9 --vip 198.51.100.9 --vip 2001:db8:100::9 --allow-closed
+ok 'publish adds two backends, and prints the id' counts 8 .change publish both udp/9 --vip 198.51.100.9 --vip 2001:db8:100::9 --allow-closed
 ok '... and their service in one change' counts 3 '.changes[0].objects' history
 ok 'a refused publish adds no port' is_refused 'systemd unit' publish both udp/10 --outbound --allow-closed
 

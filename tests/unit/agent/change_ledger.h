@@ -20,6 +20,7 @@ struct cells {
 	size_t count;
 	struct cell cell[CELLS_MAX];
 };
+/* NOLINTNEXTLINE(bugprone-macro-parentheses): the argument is being declared */
 #define EACH_CELL(c, s) for (const struct cell *c = (s)->cell; (c) < (s)->cell + (s)->count; (c)++)
 
 static struct cells unsettled;

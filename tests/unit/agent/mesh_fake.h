@@ -13,6 +13,7 @@
 #include "gossip/core/records/records.h"
 
 #define NODES 3
+/* NOLINTNEXTLINE(bugprone-macro-parentheses): the argument is being declared */
 #define EACH_NODE(n) for (struct node *n = mesh; (n) < mesh + NODES; (n)++)
 static struct node mesh[NODES + 1];
 static struct node *const outsider = &mesh[NODES]; /* it meets no other node */

@@ -445,7 +445,7 @@ static void test_vip_when_its_only_region_is_unheard_then_no_edge_is_blamed(void
 		struct problem_list l = {0};
 
 		peer.is_region_unheard = row > 0;
-		strcpy(peer.region, row == 2 ? "sin" : "nyc");
+		snprintf(peer.region, sizeof(peer.region), "%s", row == 2 ? "sin" : "nyc");
 		agent_segment_problems(a, false, &l);
 		assert_int_equal(l.count, row != 1);
 		problem_list_clear(&l);
