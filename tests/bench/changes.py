@@ -10,7 +10,7 @@ import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from statistics import median
+from statistics import mean, median
 
 BACKENDS = int(os.environ.get("BACKENDS", 20000))
 EVENTS = int(os.environ.get("EVENTS", 40))
@@ -155,7 +155,9 @@ def compare(meshes, name, change, rounds, rest_s):
             mesh = meshes[side]
             results[side].append(measure(mesh, *change(mesh[0], i), rest_s))
     for key in old[0]:
-        was, now = (median(r[key] for r in side) for side in (old, new))
+        # Only some windows contain the work that edged does once a second.
+        average = mean if "CPU" in key else median
+        was, now = (average(r[key] for r in side) for side in (old, new))
         print(
             f"| {name}: {key} | {was:.1f} | {now:.1f} | {now / was:.2f} |", flush=True
         )
@@ -189,7 +191,7 @@ def main(lab, *programs):
     fill_history(meshes[1][0])
     with ThreadPoolExecutor() as pool:
         list(pool.map(fill, meshes))
-    print("| Median, ms | The release | This tree | Ratio |\n|---|---|---|---|")
+    print("| Milliseconds | The release | This tree | Ratio |\n|---|---|---|---|")
     compare(meshes, "`backend add`", backend_add, EVENTS, 0.15)
     compare(meshes, "`service set`", service_set, 5, 0.5)
     compare(meshes, "`apply` changes 1,000 services", apply_services, 3, 1)

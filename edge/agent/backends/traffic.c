@@ -12,6 +12,7 @@
 #define INSPECTIONS_PER_TICK 4 /* each takes 0.3 ms, or 4 ms for TCP in a container */
 #define IDLE_ROUND_MS 2500u    /* so that two looks at each socket take well under 10 s */
 #define IDLE_CPU_MS 10u	       /* a second; with very many backends, a round takes longer */
+#define IDLE_LATE_CPU_MS 2u    /* likewise, once a round is too slow to be ahead of the clients */
 
 static void read_tallies(const struct dp_tallies *before, const struct dp_tallies *now,
 			 struct verdict_traffic *t)
@@ -243,13 +244,14 @@ void agent_traffic_tick(struct agent *a)
 
 void agent_idle_look(struct agent *a)
 {
-	uint64_t now_ms = agent_now_ms(a), end_ms = agent_thread_cpu_ms() + IDLE_CPU_MS;
+	uint64_t now_ms = agent_now_ms(a), end_ms = agent_thread_cpu_ms();
 	struct backends_state *b = a->backends;
 
 	if (b->idle_slot >= b->slot_end && now_ms >= b->idle_next_ms) {
 		b->idle_slot = 0;
 		b->idle_next_ms = now_ms + IDLE_ROUND_MS;
 	}
+	end_ms += now_ms < b->idle_next_ms + IDLE_ROUND_MS ? IDLE_CPU_MS : IDLE_LATE_CPU_MS;
 	while (b->idle_slot < b->slot_end) {
 		struct own_backend *o = b->slot[b->idle_slot++].own;
 

@@ -312,9 +312,12 @@ void agent_guards_tick(struct agent *a, const struct problem_list *problems)
 	const struct history *h = &a->ops->history;
 	struct guard *g, *next;
 
-	HISTORY_EACH (e, h)
-		if (e->guard_s && !find(a, e->head.id))
-			(void)add(a, e); /* or at the next tick */
+	if (a->ops->has_new_guard) {
+		a->ops->has_new_guard = false;
+		HISTORY_EACH (e, h)
+			if (e->guard_s && !find(a, e->head.id) && !add(a, e))
+				a->ops->has_new_guard = true; /* the next tick tries again */
+	}
 	a->flows->is_guarded = false;
 	HASH_ITER(hh, a->guards->by_id, g, next)
 	{

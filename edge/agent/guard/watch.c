@@ -293,13 +293,13 @@ bool watch_step(struct watch *w, struct watch_context *c, double seconds,
 	const struct model_service *s = agent_service_find(c->agent, w->was.name) ?: &removed;
 	const struct trend *t = agent_trend(c->agent, w->was.name);
 	struct guard_counts whole = {.n[GUARD_SECONDS] = seconds};
+	const char *problem = NULL;
 
 	why[0] = 0;
 	for (size_t i = 0; i < c->problems->count; i++)
 		if (w->facts.before.announced &&
 		    problem_bit(w, &c->problems->entry[i]) & ~w->old_problems)
-			snprintf(why, HISTORY_MESSAGE_MAX, "service %s has a new problem: %.140s",
-				 w->was.name, c->problems->entry[i].text);
+			problem = c->problems->entry[i].text;
 	w->facts.now = state_of(w, c, s);
 	w->facts.has_lost_address = has_lost_address(w, c, s);
 	follow_regions(w, t);
@@ -314,5 +314,9 @@ bool watch_step(struct watch *w, struct watch_context *c, double seconds,
 		describe(w, t->region[i].name, verdict_guard(&r->record, &w->facts, &step), why);
 	}
 	describe(w, "", verdict_guard(&w->whole, &w->facts, &whole), why);
+	if (problem && !why[0])
+		snprintf(why, HISTORY_MESSAGE_MAX,
+			 "service %s (%.0f packets passed, %.0f dropped) has a new problem: %.110s",
+			 w->was.name, whole.n[GUARD_PASSED], whole.n[GUARD_LIMITED], problem);
 	return why[0];
 }

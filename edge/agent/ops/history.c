@@ -52,6 +52,8 @@ void agent_history_record(struct agent *a, const struct applied *done)
 		return;
 	if (a->loop)
 		announce(a, e);
+	agent_lost_backends_note(a, e);
+	a->ops->has_new_guard |= e->guard_s > 0;
 	a->ops->may_owe_sequel |= history_is_undo(e);
 	for (size_t i = 0; i < e->count; i++)
 		if (agent_kind_merges(e->item[i].kind))

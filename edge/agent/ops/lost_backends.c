@@ -169,19 +169,19 @@ static void report_missed_order(struct agent *a)
 	}
 }
 
-static bool has_recent_entry(const struct agent *a)
+void agent_lost_backends_note(struct agent *a, const struct history_entry *e)
 {
-	uint64_t now_ms = agent_now_ms(a);
+	bool is_own = !node_id_cmp(&e->writer, &a->self);
 
-	HISTORY_EACH (e, &a->ops->history)
-		if ((e->heard_ms ?: a->opened_ms) + RETURNED_MS >= now_ms)
-			return true;
-	return false;
+	for (const struct history_item *i = e->item; i < e->item + e->count; i++)
+		if (i->kind == MODEL_KIND_WEIGHT ||
+		    (is_own && (!i->is.len || e->head.id != a->ops->written_id)))
+			a->ops->losses_until_ms = agent_now_ms(a) + RETURNED_MS;
 }
 
 void agent_lost_backends_tick(struct agent *a)
 {
-	if (!has_recent_entry(a))
+	if (agent_now_ms(a) > a->ops->losses_until_ms)
 		return;
 	if (!a->cfg.has_lost_records)
 		report_unstored(a);

@@ -31,8 +31,10 @@ struct ops_state {
 	struct agent_engine engine[AGENT_ENGINES_MAX];
 	bool has_no_containers; /* discovery is off, and its backends are removed */
 	struct history history;
-	uint32_t written_id; /* of the last entry that this edged has written */
-	bool may_owe_sequel; /* an undo may be waiting for this node's backends */
+	uint32_t written_id;	  /* of the last entry that this edged has written */
+	bool may_owe_sequel;	  /* an undo may be waiting for this node's backends */
+	bool has_new_guard;	  /* a guarded change has arrived */
+	uint64_t losses_until_ms; /* until then, a recent entry may reveal a lost backend change */
 	uv_timer_t merge_timer;
 	uint64_t searched_ms;	 /* by the loop's clock */
 	uint64_t lost_since_ms;	 /* 0: no lost change is waiting for its merge */
@@ -111,6 +113,7 @@ uint32_t agent_weight_setter(const struct agent *a, const struct node_id *owner,
 /* Records a conflict if the order has replaced a weight that the ordering node had not seen. */
 void agent_report_unseen_weight(struct agent *a, const char *key, const struct model_backend *was,
 				const struct model_weight_order *order);
+void agent_lost_backends_note(struct agent *a, const struct history_entry *e); /* has arrived */
 void agent_lost_backends_tick(struct agent *a);
 
 /* ---- service.c */
