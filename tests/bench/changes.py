@@ -13,7 +13,7 @@ from pathlib import Path
 from statistics import mean, median
 
 BACKENDS = int(os.environ.get("BACKENDS", 20000))
-EVENTS = int(os.environ.get("EVENTS", 40))
+EVENTS = int(os.environ.get("EVENTS", 80))
 SERVICES = 1000
 SLOTS = 2048  # as in changes.sh
 HISTORY_ENTRIES = 1000  # of each topic
