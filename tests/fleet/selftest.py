@@ -36,6 +36,7 @@ def checks():
         if len({case.get(name) for case in cases}) <= form.count("|")
     ]
     options = set(in_help(r"^  (--[\w-]+)", "backend", "add"))
+    options -= {"--force", "--guard", "--message"}  # These are no settings.
     yield "each backend option has a generator", options ^ {
         words.split()[0]
         for needs, _, words in OPTIONS
