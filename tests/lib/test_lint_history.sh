@@ -5,7 +5,7 @@
 # Idle: linters read no clock
 set -u
 # All lines from 6e16189 to this commit have passed. After enabling another check, run `make lint BASE=6e16189`.
-base=398ce53303ad9153e8d1eda6e8803261dadbfb35
+base=6c28342ea25c57bb8695f7541e8c9b3dbac4758b
 name="lines newer than ${base:0:7} pass the linters"
 
 if ! git rev-parse -q --verify "$base^{commit}" >/dev/null 2>&1; then
