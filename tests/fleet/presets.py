@@ -40,7 +40,7 @@ PRESETS = {
     "sabotage": Preset(
         needs="regions=1 roles=split announce=routed gossip=flat old=none mesh!=site"
         f" fault!=series {PLAIN}",
-        service_cases=106,
+        service_cases=110,
         mesh_cases=8,
     ),
     "deploys": Preset(
