@@ -29,7 +29,13 @@ enum history_type {
 	HISTORY_RESOLVED, /* an operator has accepted the conflicts of the entry `refers` */
 };
 /* Each topic has its own bound, so frequent bans or drains do not push out the changes of services. */
-enum history_topic { HISTORY_SERVICES, HISTORY_BACKENDS, HISTORY_FILTERS, HISTORY_TOPICS };
+enum history_topic {
+	HISTORY_SERVICES,
+	HISTORY_BACKENDS,
+	HISTORY_FILTERS,
+	HISTORY_BANS,
+	HISTORY_TOPICS
+};
 enum history_role {
 	HISTORY_WRITE,	  /* `version` replaced `base` */
 	HISTORY_JOIN,	  /* `version` has also taken `base` into account */
@@ -95,6 +101,7 @@ struct history_subject {
 struct history_subject history_subject_of(const struct history_item *item);
 void history_item_diff(const struct history_item *item, struct model_diff *ret_diff);
 bool history_item_sets(const struct history_item *item, const char *field);
+bool history_is_ban(struct model_bytes filter); /* it denies one address, or one IPv6 /64 */
 bool history_is_same_object(const struct history_item *a, const struct history_item *b);
 const char *history_value_text(const char *value); /* of a field; an empty one is "(default)" */
 const char *history_item_action(const struct history_item *item); /* added, changed or removed */

@@ -2,6 +2,7 @@
 /* Describes the items of the history. */
 #include <string.h>
 
+#include "bpf/abi/dp_abi.h"
 #include "edge/history/entry.h"
 
 struct history_subject history_subject_of(const struct history_item *item)
@@ -51,6 +52,14 @@ bool history_item_sets(const struct history_item *item, const char *field)
 
 	history_item_diff(item, &d);
 	return item->role == HISTORY_WRITE && model_diff_has(&d, field);
+}
+
+bool history_is_ban(struct model_bytes filter)
+{
+	struct model_filter f;
+
+	return !model_filter_decode(filter.data, filter.len, &f) && f.verb == DP_FILTER_DENY &&
+	       f.prefix.bits >= (ip_is_v4(&f.prefix.addr) ? 128 : 64);
 }
 
 bool history_is_same_object(const struct history_item *a, const struct history_item *b)

@@ -233,14 +233,6 @@ void watch_free(struct watch *list)
 	}
 }
 
-static bool is_ban(const struct history_item *item)
-{
-	struct model_filter f;
-
-	return !model_filter_decode(item->is.data, item->is.len, &f) && f.verb == DP_FILTER_DENY &&
-	       f.prefix.bits >= (ip_is_v4(&f.prefix.addr) ? 128 : 64);
-}
-
 static void note_limit(struct guard_facts *f, bool is_new, uint32_t pps)
 {
 	if (is_new && (!f->has_new_limits || pps < f->limit_pps))
@@ -266,8 +258,8 @@ void watch_item(struct watch *w, const struct history_item *item)
 	struct model_service s;
 
 	if (item->kind == MODEL_KIND_FILTER || item->kind == MODEL_KIND_LEASE) {
-		f->has_new_bans |= is_ban(item);
-		note_limit(f, !is_ban(item), 0);
+		f->has_new_bans |= history_is_ban(item->is);
+		note_limit(f, !history_is_ban(item->is), 0);
 	} else if (item->kind == MODEL_KIND_BACKEND) {
 		f->has_new_backends |= item->is.len > 0;
 	} else if (item->kind == MODEL_KIND_SERVICE &&

@@ -133,7 +133,7 @@ static int put_parts(struct agent *a, const struct history_head *head, const msg
 static enum history_topic topic_of(const struct history *h, const struct history_entry *e)
 {
 	const struct history_entry *earlier = history_find(h, e->refers);
-	enum history_topic topic = HISTORY_FILTERS;
+	enum history_topic topic = HISTORY_BANS;
 
 	if (earlier)
 		return earlier->head.topic;
@@ -142,6 +142,9 @@ static enum history_topic topic_of(const struct history *h, const struct history
 			return HISTORY_SERVICES;
 		if (i->kind != MODEL_KIND_FILTER && i->kind != MODEL_KIND_LEASE)
 			topic = HISTORY_BACKENDS;
+		else if (i->kind == MODEL_KIND_FILTER &&
+			 !history_is_ban(i->is.len ? i->is : i->was))
+			topic = MIN(topic, HISTORY_FILTERS);
 	}
 	return topic;
 }

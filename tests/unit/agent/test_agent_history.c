@@ -230,7 +230,7 @@ static struct model_declared ban(uint32_t number)
 	struct model_declared d = {MODEL_KIND_FILTER, .filter = {.verb = DP_FILTER_DENY}};
 	char text[32];
 
-	snprintf(text, sizeof(text), "2001:db8:%x::/48", number);
+	snprintf(text, sizeof(text), "2001:db8:%x::/64", number);
 	assert_int_equal(ip_parse_prefix(text, &d.filter.prefix), 0);
 	return d;
 }
@@ -253,9 +253,14 @@ static void test_bound_when_bans_and_drains_flood_then_services_stay(void **stat
 {
 	const uint32_t id = receipt.change_id;
 	size_t records = a->core->records->rec_count;
-	struct model_declared d = ban(1);
+	struct model_declared d = ban(1), allowed = ban(2);
+	uint32_t filter_id;
 
 	(void)state;
+	allowed.filter.verb = DP_FILTER_ALLOW;
+	agent_filter_add(on(a), &allowed.filter, &by_root);
+	accepted();
+	filter_id = receipt.change_id;
 	for (int i = 0; i < HISTORY_KEPT_ENTRIES + 100; i++) {
 		snprintf(d.filter.why, sizeof(d.filter.why), "%d", i);
 		agent_filter_add(on(a), &d.filter, &by_root);
@@ -266,6 +271,8 @@ static void test_bound_when_bans_and_drains_flood_then_services_stay(void **stat
 			2 * HISTORY_KEPT_ENTRIES + 8);
 	freeze_disk(a);
 	crash(a);
+	agent_undo(on(a), filter_id, HISTORY_UNDO, &by_root);
+	accepted();
 	agent_undo(on(a), id, HISTORY_UNDO, &by_root);
 	accepted();
 }
