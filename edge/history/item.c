@@ -43,6 +43,8 @@ void history_item_diff(const struct history_item *item, struct model_diff *ret_d
 		was.weight_order.weight = is.weight_order.seen_weight;
 		before = &was;
 	}
+	if ((item->was.len && !before) || (item->is.len && !after))
+		before = after = NULL; /* an unreadable value has no known differences */
 	model_diff_begin(ret_diff, before, after);
 }
 

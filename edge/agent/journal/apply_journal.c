@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/agent/journal/apply_journal.h"
 #include "gossip/base/hash.h"
+#include "gossip/base/mp.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -41,8 +42,24 @@ static pid_t marked_thread;
 
 /* ---- entries */
 
+/* Each write of a service has a new revision, which does not make its content new. */
 static uint64_t content_of(const struct record *r)
 {
+	struct mp_reader m;
+	size_t pairs = 0;
+
+	mp_reader_init(&m, r->value, r->value_len);
+	if (r->kind == MODEL_KIND_SERVICE)
+		(void)mp_read_map(&m, r->value_len, &pairs); /* or all bytes count */
+	for (const char *key; pairs; pairs--) {
+		size_t before = (size_t)(m.p - r->value), len;
+
+		if (mp_read_str(&m, r->value_len, &key, &len) || mp_skip(&m))
+			break;
+		if (len == 1 && key[0] == 'r')
+			return hash_add(hash_add(HASH_INIT, r->value, before), m.p,
+					(size_t)(m.end - m.p));
+	}
 	return hash_add(HASH_INIT, r->value, r->value_len);
 }
 

@@ -41,6 +41,23 @@ static void announce(struct agent *a, const struct history_entry *e)
 				  history_item_text(&e->item[i], text), e->head.id, e->author);
 }
 
+/* A value that has crashed edged becomes unreadable. Any other is decoded now, while the crash journal names this entry. */
+static void screen(const struct agent *a, const struct history_entry *e,
+		   const struct history_item *i, struct model_bytes *value)
+{
+	const struct record r = {.kind = i->kind,
+				 .writer = e->writer,
+				 .key = (const uint8_t *)i->key,
+				 .key_len = strlen(i->key),
+				 .value = value->data,
+				 .value_len = value->len};
+	struct model_declared unused;
+
+	if (value->len && poison_is_held(a->poison, &r))
+		value->len = 1;
+	(void)model_object_decode(i->kind, *value, &unused);
+}
+
 void agent_history_record(struct agent *a, const struct applied *done)
 {
 	const struct record *r = done->record;
@@ -50,6 +67,10 @@ void agent_history_record(struct agent *a, const struct applied *done)
 
 	if (!e)
 		return;
+	for (struct history_item *i = e->item; i < e->item + e->count; i++) {
+		screen(a, e, i, &i->was);
+		screen(a, e, i, &i->is);
+	}
 	if (a->loop)
 		announce(a, e);
 	agent_lost_backends_note(a, e);
