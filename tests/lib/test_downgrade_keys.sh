@@ -23,6 +23,8 @@ service_file_keys() { # RELEASE
 			source_of "$1" edge/model/policy.c | sed -n '/ policies\[\] = {/,/^};/p' | grep -oP '^\t(\{|[A-Z_]+\()"?\K[a-z_0-9]+'
 		source_of "$1" cmd/files/declared.c | sed -n '/ keys\[\] = {/,/};/p' | grep -oP '"\K[a-z_0-9]+(?=")'
 		source_of "$1" cmd/files/declared.c | grep -oP 'strcmp\(it->key, "\K[a-z_0-9]+'
+		# No file has the key service_ports.
+		source_of "$1" edge/model/setting_table.h 2>/dev/null | grep -oP '^\tX\(with, "\K[a-z_0-9]+' | grep -vx service_ports
 	} | sed 's/^/Service files|/'
 }
 

@@ -252,12 +252,14 @@ static int check_dials(const struct agent *a, const struct model_service *s, str
 	return 0;
 }
 
-/* Finds the first backend whose ports move. A backend that changes too has its own warning. */
+/* Finds the first backend whose ports move, or else one of another node that no longer fits.
+ * A backend that changes too has its own warning. */
 static void find_move(const struct agent_changes *c, struct agent_change_one *one)
 {
 	const struct world *w = c->agent->world;
 	const struct route_backend *b;
 	char key[MODEL_KEY_MAX];
+	struct err unfit = {0}, e;
 	struct route_walk walk;
 
 	route_walk_begin(&walk, w->routes, &w->view, one->key);
@@ -270,7 +272,13 @@ static void find_move(const struct agent_changes *c, struct agent_change_one *on
 			(void)agent_ports_check(
 				n->node.name, (struct agent_binding){&model, &one->was->service},
 				(struct agent_binding){&model, &one->is->service}, &one->warning);
+		if (!n->is_summary && node_id_cmp(&n->id, &c->agent->self) &&
+		    !model.container.engine && model_backend_fits(&model, &one->is->service, &e) &&
+		    !model_backend_fits(&model, &one->was->service, NULL))
+			err_set(&unfit, -EEXIST, "on node %s: %s", n->node.name, e.text);
 	}
+	if (!one->warning.code)
+		one->warning = unfit;
 }
 
 static bool is_rebound(const struct agent_change_one *one)

@@ -150,7 +150,10 @@ ok 'a new target does not take over the other ports' refuses "tcp/70 to $BOX:808
 ok 'another node does not move a port within the list' refuses 'port 84 instead of 8080' on vps edgectl publish two tcp/70:84 --allow-closed
 ok 'a port moves to another program only with --force' refuses 'needs --force*port 82 instead of 84' ctl publish two tcp/71:82 --proxy 127.0.0.1
 ok '... which takes the old port off the list' says 'relayed to 127.0.0.1:8080,82;' ctl publish two tcp/71:82 --proxy 127.0.0.1 --force
-ctl service set two --add-port tcp/75:84 >/dev/null
+soon says 127.0.0.1:8080,82 on vps edgectl --json backend list
+soon says tcp/71:82 on vps edgectl export
+ok 'another node warns of a port that the target lacks' says 'warning: on node home*no port for tcp/75' on vps edgectl service set two --add-port tcp/75:84
+soon says tcp/75 ctl export
 ok 'a UDP port does not open a TCP port' refuses 'tcp/75 to 127.0.0.1:84' ctl publish two udp/75:84 --proxy 127.0.0.1 --allow-closed
 ok "another service's relay is not published" refuses 'tcp/8080 belongs to the relay of backend wiki/' ctl publish other tcp/78:8080
 ok '... or added as a further port' refuses 'belongs to the relay' ctl publish dual tcp/78:8080
