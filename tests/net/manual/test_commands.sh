@@ -19,13 +19,14 @@ lab_web box fra-1-box 8080 0.0.0.0
 lab_start_all
 
 BACKEND=fra-1/dns/10.0.0.5:5353
+CHANGE=3fa41c07 # stands for the id of a change
 mapfile -t pages < <(find README.md docs -name '*.md' -not -path 'docs/adr/*' -not -name three-nodes.md -not -name proxy.md -not -name one-ethernet.md)
 named() {
 	grep -ohE '`edgectl [^`]*`' "${pages[@]}" | tr -d '`'
 	awk '/^ *```/ { code = !code; next } code' "${pages[@]}" | sed -nE 's/^ *([a-z]+-1# |\$ )?(edgectl .*)/\2/p'
 }
 mapfile -t commands < <(named | sed -E 's/ *#.*//; s/  .*//; s/ *$//' | grep -E '^edgectl (--json )?[a-z]+' | grep -vE '^edgectl (doctor|container|mesh (init|join|invite|endpoint|tokens|revoke|rekey|leave|remove))' |
-	sed -E "s|NODE/dns/.*:5353|$BACKEND|; s/(NODE|PEER|node:X)/fra-2/; s/SERVICE/dns/; s/(SPEC|BACKEND|ITEM)/${BACKEND//\//\\/}/; s/REGION/nyc/; s/FILE(\.\.\.)?/all.edge/; s/www.example.com/www.lab/; s/ W$/ 50/; s/--kill fra-2/--kill node:fra-2/" | sort -u)
+	sed -E "s/--id ITEM/--id $CHANGE/; s/--guard 60s/--guard 8s/; s|NODE/dns/.*:5353|$BACKEND|; s/(NODE|PEER|node:X)/fra-2/; s/SERVICE/dns/; s/(SPEC|BACKEND|ITEM)/${BACKEND//\//\\/}/; s/REGION/nyc/; s/FILE(\.\.\.)?/all.edge/; s/www.example.com/www.lab/; s/ W$/ 50/; s/--kill fra-2/--kill node:fra-2/" | sort -u)
 ok 'the pages name commands' [ ${#commands[@]} -ge 50 ]
 
 in_help() { # WORD...: the command without arguments has a page, with the options that were named
@@ -36,8 +37,8 @@ in_help() { # WORD...: the command without arguments has a page, with the option
 }
 as_written() { # WORD...
 	local rc limit_s=2
-	# The short limit ends commands that run until interrupted. `clients` and --wait end by themselves.
-	[[ $* != *--wait* && $1 != clients ]] || limit_s=30
+	# The short limit ends commands that run until interrupted. `clients`, --wait and --guard end by themselves.
+	[[ $* != *--wait* && $* != *--guard* && $1 != clients ]] || limit_s=30
 	(cd "$LAB_DIR" && timeout -s INT $limit_s "$EDGECTL" --socket "$LAB_DIR/fra-1/edged.sock" "$@")
 	rc=$?
 	case "$rc $*" in
@@ -49,12 +50,13 @@ as_written() { # WORD...
 }
 EDGECTL=$(realpath "$OUT/edgectl")
 run() { # PATTERN [not]: those commands
-	local command
+	local command id words
 	for command in "${commands[@]}"; do
 		if [[ $command =~ $1 ]]; then [ $# -eq 1 ] || continue; else [ $# -eq 2 ] || continue; fi
 		[[ $command != 'edgectl service add dns '* ]] || lab_ctl fra-1 service rm dns >/dev/null 2>&1
-		# shellcheck disable=SC2086 # words of a command line
-		ok "$command" as_written ${command#edgectl }
+		[[ $command != *$CHANGE* ]] || id=$(lab_ctl fra-1 --json service set dns "hop_pps=$((1000 + tap_n))" | jq -r .change)
+		mapfile -t words < <(xargs printf '%s\n' <<<"${command/$CHANGE/${id:-}}")
+		ok "$command" as_written "${words[@]:1}"
 	done
 }
 run '^edgectl service add '
