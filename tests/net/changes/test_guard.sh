@@ -29,7 +29,9 @@ abandon() { # NODE SERVICE PPS: starts a guarded change, and kills its edgectl
 }
 
 guard_lab
-guard_each guard_add_row "${HARMS[@]}" "${HARMLESS[@]}" 'terminal|udp' 'conflict|udp'
+guard_each guard_add_row "${HARMS[@]}" "${HARMLESS[@]}" 'terminal|udp' 'conflict|udp' 'spare|udp'
+lab_ctl fra-2 service set spare --vip "${VIP[spare]}" --vip 198.51.100.253 >/dev/null
+HARMLESS+=("spare||cannot tell whether the removed address|service set @ --vip ${VIP[spare]}")
 guard_traffic pps
 guard_each guard_start_row "${HARMS[@]}" 'conflict|||service set @ pps=1 hop_pps=77'
 soon has_limit fra-2 conflict 1
