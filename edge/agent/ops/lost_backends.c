@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Records a conflict for each lost change of this node's backends. Their records have one writer, so no merge finds these. */
+/* Records a conflict for each lost change of this node's backends and timed filters. No merge covers their records. */
 #include <string.h>
 #include <sys/param.h>
 
@@ -58,11 +58,10 @@ static bool is_unstored(const struct agent *a, const struct history_item *i)
 	return r.value_len == i->was.len && !memcmp(r.value, i->was.data, r.value_len);
 }
 
-static bool is_reported(const struct history *h, const struct history_entry *lost)
+static bool is_reported(const struct history *h, const struct history_entry *lost, uint8_t kind)
 {
 	HISTORY_EACH (e, h)
-		if (e->has_conflicts && e->refers == lost->head.id &&
-		    e->item->kind == MODEL_KIND_BACKEND)
+		if (e->has_conflicts && e->refers == lost->head.id && e->item->kind == kind)
 			return true;
 	return false;
 }
@@ -95,7 +94,7 @@ static void report_unstored(struct agent *a)
 	     e = history_next(h, e)) {
 		if (!e->heard_ms || e->heard_ms + RETURNED_MS < now_ms ||
 		    e->unix_ms >= opened_unix_ms || node_id_cmp(&e->writer, &a->self) ||
-		    is_reported(h, e))
+		    is_reported(h, e, MODEL_KIND_BACKEND))
 			continue;
 		c.refers = e->head.id;
 		for (const struct history_item *i = e->item; i < e->item + e->count; i++)
@@ -153,7 +152,8 @@ static void report_missed_order(struct agent *a)
 
 		if (!e->count || !e->is_trusted || i->kind != MODEL_KIND_WEIGHT ||
 		    i->role != HISTORY_WRITE || strncmp(i->key, prefix, strlen(prefix)) != 0 ||
-		    !find_missed(a, i, i->key + strlen(prefix), &wanted) || is_reported(h, e))
+		    !find_missed(a, i, i->key + strlen(prefix), &wanted) ||
+		    is_reported(h, e, MODEL_KIND_BACKEND))
 			continue;
 		int len = model_object_encode(&wanted, value);
 
@@ -169,12 +169,65 @@ static void report_missed_order(struct agent *a)
 	}
 }
 
+/* ---- timed filters that another node removed while this node renewed them */
+
+/* Finds the renewal that has replaced the same value as the removal, if the filter is still in force. */
+static const struct history_item *find_renewal(const struct agent *a,
+					       const struct history_item *removal)
+{
+	struct model_declared was, now;
+
+	if (removal->kind != MODEL_KIND_LEASE || removal->role != HISTORY_WRITE ||
+	    removal->is.len || !agent_object_find(a, removal->kind, removal->key, &now) ||
+	    !model_object_decode(removal->kind, removal->was, &was) ||
+	    !ip_equal(&was.filter.prefix.addr, &now.filter.prefix.addr))
+		return NULL;
+	HISTORY_EACH (e, &a->ops->history) {
+		if (node_id_cmp(&e->writer, &a->self))
+			continue;
+		for (const struct history_item *i = e->item; i < e->item + e->count; i++)
+			if (i->role == HISTORY_WRITE && history_is_same_object(i, removal) &&
+			    i->is.len && i->was.len == removal->was.len &&
+			    !memcmp(i->was.data, removal->was.data, i->was.len))
+				return i;
+	}
+	return NULL;
+}
+
+static void report_missed_removal(struct agent *a)
+{
+	const struct agent_request q = {.author = "edged"};
+	struct agent_changes c = {.agent = a, .request = &q, .type = HISTORY_MERGE};
+	const struct history *h = agent_change_log(a);
+
+	for (const struct history_entry *e = history_next(h, NULL); e && !c.note_count;
+	     e = history_next(h, e)) {
+		if (!e->is_trusted || !node_id_cmp(&e->writer, &a->self))
+			continue;
+		c.refers = e->head.id;
+		for (const struct history_item *i = e->item; i < e->item + e->count; i++) {
+			const struct history_item *renewal = find_renewal(a, i);
+
+			if (renewal && !is_reported(h, e, i->kind))
+				agent_change_note(&c,
+						  &(struct history_item){.role = HISTORY_CONFLICT,
+									 .kind = i->kind,
+									 .key = i->key,
+									 .field = "",
+									 .is = renewal->is,
+									 .loser_id = c.refers});
+		}
+	}
+	if (c.note_count)
+		(void)agent_commit(&c, ""); /* the next tick tries again, or takes the next entry */
+}
+
 void agent_lost_backends_note(struct agent *a, const struct history_entry *e)
 {
 	bool is_own = !node_id_cmp(&e->writer, &a->self);
 
 	for (const struct history_item *i = e->item; i < e->item + e->count; i++)
-		if (i->kind == MODEL_KIND_WEIGHT ||
+		if (i->kind == MODEL_KIND_WEIGHT || (i->kind == MODEL_KIND_LEASE && i->was.len) ||
 		    (is_own && (!i->is.len || e->head.id != a->ops->written_id)))
 			a->ops->losses_until_ms = agent_now_ms(a) + RETURNED_MS;
 }
@@ -186,4 +239,5 @@ void agent_lost_backends_tick(struct agent *a)
 	if (!a->cfg.has_lost_records)
 		report_unstored(a);
 	report_missed_order(a);
+	report_missed_removal(a);
 }
