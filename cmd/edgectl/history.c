@@ -134,9 +134,8 @@ static int run_undo(const struct ectl_line *l, struct ctl_client *c, enum ectl_e
 
 	if (rc)
 		return rc;
-	if (!l->args.guard)	    /* ectl_guard() has kept it */
-		if (!l->args.guard) /* a guard has already kept it */
-			ctl_keep_result(c);
+	if (!l->args.guard) /* a guard has already kept it */
+		ctl_keep_result(c);
 	if (ectl_has(result, "change"))
 		rc = await_sequel(c, ectl_str(result, "change"), &entry, e);
 	if (rc)

@@ -127,14 +127,25 @@ static bool is_same_entry(const struct poison_entry *a, const struct poison_entr
 	return is_identity(a, &r);
 }
 
+/* A replaced value that has crashed edged stays known, because the history still contains it. */
+static bool is_obsolete(const struct poison_entry *e)
+{
+	return e->is_past && e->cause == POISON_UNREADABLE;
+}
+
 static void quarantine(struct page *g, const struct poison_entry *e)
 {
 	uint32_t oldest = 0;
 
-	for (uint32_t i = 0; i < g->held_count; i++)
-		if (is_same_entry(&g->held[i], e) &&
-		    (!g->held[i].is_past || g->held[i].content == e->content))
+	for (uint32_t i = 0; i < g->held_count; i++) {
+		struct poison_entry *other = &g->held[i];
+
+		if (!is_same_entry(other, e))
+			continue;
+		other->is_past = other->is_past || !e->is_past;
+		if (other->content == e->content || is_obsolete(other))
 			take_out(g->held, &g->held_count, i--);
+	}
 	if (g->held_count == POISON_HELD_MAX) {
 		for (uint32_t i = 0; i < g->held_count; i++)
 			if (g->held[i].is_past || g->held[i].cause == POISON_UNREADABLE) {
@@ -235,8 +246,6 @@ static enum poison_trial judge(struct page *g)
 	}
 	for (uint32_t i = 0; i < g->fresh_count; i++)
 		g->fresh[i].is_seen = 0;
-	for (uint32_t i = 0; i < g->held_count; i++)
-		g->held[i].is_past = g->held[i].is_past ? 2 : 0;
 	g->doing = DOING_NOTHING;
 	g->signal = 0;
 	g->is_many = 1; /* all that will be loaded */
@@ -412,7 +421,8 @@ void poison_end(struct poison *p, bool has_changed)
 
 	set_doing(p, DOING_NOTHING);
 	for (uint32_t i = 0; i < g->fresh_count; i++)
-		if (is_same_entry(&g->fresh[i], c) && !is_before_suspect(c, &g->fresh[i])) {
+		if (!g->fresh[i].is_past && is_same_entry(&g->fresh[i], c) &&
+		    !is_before_suspect(c, &g->fresh[i])) {
 			/* what was before both of them is what was good */
 			if (g->fresh[i].content != c->content)
 				g->fresh[i].strikes = g->fresh[i].is_tried = 0;
@@ -473,19 +483,38 @@ const struct poison_entry *poison_find(const struct poison *p, const struct reco
 						    : find(p->page->fresh, p->page->fresh_count, r);
 }
 
-bool poison_is_held(const struct poison *p, const struct record *r)
+static bool has_crashed(const struct page *g, const struct record *r)
 {
-	const struct page *g = p->page;
-	const struct poison_entry *e = poison_find(p, r);
-	uint64_t content = content_of(r);
-
-	if (e && e->cause == POISON_DEATH && e->content == content)
-		return true;
-	for (uint32_t i = 0; i < g->held_count; i++)
-		if (g->held[i].is_past && g->held[i].cause == POISON_DEATH &&
-		    g->held[i].content == content && is_identity(&g->held[i], r))
+	for (const struct poison_entry *e = g->held; e < g->held + g->held_count; e++)
+		if (e->cause == POISON_DEATH && is_identity(e, r) && e->content == content_of(r))
 			return true;
 	return false;
+}
+
+bool poison_is_held(const struct poison *p, const struct record *r)
+{
+	const struct poison_entry *e = poison_find(p, r);
+
+	return (e && e->cause == POISON_DEATH && e->content == content_of(r)) ||
+	       has_crashed(p->page, r);
+}
+
+bool poison_try_copy(struct poison *p, const struct record *copy,
+		     void (*decode_cb)(const struct record *copy))
+{
+	struct page *g = p->page;
+	const struct poison_entry outer = g->current;
+
+	if (has_crashed(g, copy))
+		return false;
+	fill(&g->current, copy, NULL, 0);
+	g->current.is_past = 1;
+	decode_cb(copy);
+	for (uint32_t i = 0; i < g->fresh_count; i++)
+		if (g->fresh[i].is_past && g->fresh[i].content == g->current.content)
+			take_out(g->fresh, &g->fresh_count, i--);
+	g->current = outer;
+	return true;
 }
 
 void poison_again(struct poison *p, const struct record *r, const uint8_t *former,
@@ -547,10 +576,9 @@ void poison_outdated(struct poison *p, const struct record *r)
 
 		if (!is_identity(e, r) || record_cmp_version(&held, r) > 0)
 			continue;
-		if (e->is_past == 2)
+		e->is_past = 1;
+		if (is_obsolete(e))
 			take_out(g->held, &g->held_count, i--);
-		else
-			e->is_past = 1;
 	}
 }
 

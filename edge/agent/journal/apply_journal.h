@@ -40,7 +40,7 @@ struct poison_entry {
 	uint8_t kind, cause, strikes, signal; /* signal: that ended the last one, 0 = not known */
 	uint8_t is_tried, has_former;
 	uint8_t is_seen; /* applied since the start */
-	uint8_t is_past; /* of those in quarantine: a newer one was applied, 1 in this life, 2 before it */
+	uint8_t is_past; /* of those in quarantine: another value of the record is current */
 	uint16_t key_len, value_len, former_len;
 	struct node_id writer;
 	uint64_t generation, seq, content, unix_s;
@@ -84,14 +84,18 @@ void poison_all_new(struct poison *p);
 const struct poison_entry *poison_find(const struct poison *p, const struct record *r);
 /* Not to be applied: quarantined for a death with this content, or waiting for its trial. */
 bool poison_is_held(const struct poison *p, const struct record *r);
+/* Decodes a copy of a value that the current record contains, as an entry of the history does. A crash counts against that value,
+ * so its own record and its other copies cause no second crash. `copy` has no version. False: the value has crashed edged before. */
+bool poison_try_copy(struct poison *p, const struct record *copy,
+		     void (*decode_cb)(const struct record *copy));
 /* It is held, and comes again under a newer number: shown again; former: what is in force meanwhile. */
 void poison_again(struct poison *p, const struct record *r, const uint8_t *former,
 		  size_t former_len);
 void poison_hold(struct poison *p, const struct record *r, enum poison_cause cause,
 		 const uint8_t *former, size_t former_len);
 void poison_drop(struct poison *p, const struct record *r);
-/* r was applied, or takes the record away: an older one in quarantine is shown no longer. It is kept until a start has found
- * a newer one: the store may not have got that yet. */
+/* r was applied, or takes the record away: an older one in quarantine is shown no longer. A value that has crashed edged
+ * stays known until its room is needed. */
 void poison_outdated(struct poison *p, const struct record *r);
 size_t poison_count(const struct poison *p);
 const struct poison_entry *poison_at(const struct poison *p, size_t i); /* i < count */

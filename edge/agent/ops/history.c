@@ -41,7 +41,14 @@ static void announce(struct agent *a, const struct history_entry *e)
 				  history_item_text(&e->item[i], text), e->head.id, e->author);
 }
 
-/* A value that has crashed edged becomes unreadable. Any other is decoded now, while the crash journal names this entry. */
+static void decode_copy(const struct record *r)
+{
+	struct model_declared unused;
+
+	(void)model_object_decode(r->kind, (struct model_bytes){r->value, r->value_len}, &unused);
+}
+
+/* A value that has crashed edged becomes unreadable. Any other is decoded now, while the crash journal names it. */
 static void screen(const struct agent *a, const struct history_entry *e,
 		   const struct history_item *i, struct model_bytes *value)
 {
@@ -51,11 +58,9 @@ static void screen(const struct agent *a, const struct history_entry *e,
 				 .key_len = strlen(i->key),
 				 .value = value->data,
 				 .value_len = value->len};
-	struct model_declared unused;
 
-	if (value->len && poison_is_held(a->poison, &r))
+	if (value->len && !poison_try_copy(a->poison, &r, decode_copy))
 		value->len = 1;
-	(void)model_object_decode(i->kind, *value, &unused);
 }
 
 void agent_history_record(struct agent *a, const struct applied *done)

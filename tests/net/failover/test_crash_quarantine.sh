@@ -145,6 +145,26 @@ release() {
 died_since() { [ "$(ends "$1" | wc -l)" -gt "$2" ]; }
 ok 'who lets it out gets it again, once' release
 
+# The history has copies of a value. They can arrive before its record, and they outlast it.
+restart() { # NODE
+	local before
+	before=$(ends "$1" | wc -l)
+	kill "$(pgrep -f "edged-poison -c $LAB_DIR/$1/edge.conf" | tail -1)"
+	lab_wait 'its end' 15 died_since "$1" "$before" && lab_wait 'its return' 15 has_pps "$1" poison-decode 70
+}
+crashes() { ends "$1" | grep -cx 139; }
+copies_first() {
+	local before service
+	before=$(crashes fra-5)
+	for service in poison-route poison-decode; do
+		lab_ctl well service set $service pps=70 && lab_wait 'the mended record' 15 has_pps fra-5 $service 70 || return 1
+	done
+	rm "$LAB_DIR/fra-5/state/applying" && restart fra-5 && restart fra-5 && restart fra-5 || return 1
+	lab_ctl well service set poison-decode pps=666 && lab_wait 'quarantine' 15 holds fra-5 poison-decode 70 || return 1
+	is "$(crashes fra-5)" $((before + 1))
+}
+ok 'a node that meets a value in the history first crashes once, over three restarts and its record' copies_first
+
 lost_none() {
 	awk '{ n++ } $2 == "lost" { lost++ } END { printf "%d queries, %d lost\n", n, lost; exit !(n > 500 && !lost) }' "$LAB_DIR/probe"
 }
