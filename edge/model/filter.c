@@ -34,7 +34,7 @@ int model_filter_encode(const struct model_filter *f, uint8_t *buf, size_t cap)
 
 	if (filter_rules(f))
 		return -EBADMSG;
-	model_pack_begin(&p, buf, cap, model_filter_is_lease(f) ? 14 : 6);
+	model_pack_begin(&p, buf, cap, model_filter_is_lease(f) ? 15 : 6);
 	model_pack_key_text(&p, "s", f->service);
 	model_pack_key_addr(&p, "a", &f->prefix.addr);
 	model_pack_key_uint(&p, "l", f->prefix.bits - (ip_is_v4(&f->prefix.addr) ? 96u : 0u));
@@ -48,6 +48,7 @@ int model_filter_encode(const struct model_filter *f, uint8_t *buf, size_t cap)
 		model_pack_key_uint(&p, "ls", f->lease.start_ms);
 		model_pack_key_bin(&p, "ln", f->lease.node.b, sizeof(f->lease.node.b));
 		model_pack_key_uint(&p, "li", f->lease.id);
+		model_pack_key_uint(&p, "lf", f->lease.first_id);
 		model_pack_key_uint(&p, "lk", f->lease.slot);
 		model_pack_key_bool(&p, "lx", f->lease.is_lifted);
 	}
@@ -71,6 +72,7 @@ int model_filter_decode(const uint8_t *buf, size_t len, struct model_filter *ret
 		MODEL_UINT("ls", f.lease.start_ms, TIME_MAX_MS),
 		MODEL_BYTES("ln", f.lease.node.b),
 		MODEL_UINT("li", f.lease.id, UINT32_MAX),
+		MODEL_UINT("lf", f.lease.first_id, UINT32_MAX),
 		MODEL_UINT("lk", f.lease.slot, UINT64_MAX),
 		MODEL_BOOL("lx", f.lease.is_lifted),
 		{0},

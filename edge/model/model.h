@@ -370,6 +370,7 @@ struct model_lease {
 	uint64_t slot;		     /* its record: gossip/base/sweep.h */
 	struct node_id node;	     /* on which it was added */
 	uint32_t id;		     /* random; each renewal has a new one */
+	uint32_t first_id;	     /* of a renewal: the id before the first renewal */
 	bool is_lifted;		     /* a command has removed it */
 };
 

@@ -221,6 +221,8 @@ void agent_filter_add(struct agent *a, const struct model_filter *f, const struc
 	was = agent_filter_find(a, &m);
 	if (model_filter_is_lease(f))
 		m.lease.slot = was ? was->u->filter.lease.slot : agent_slot_choose(a, 0);
+	if (was)
+		m.lease.first_id = was->u->filter.lease.first_id ?: was->u->filter.lease.id;
 	say_added(a, f, was, text);
 	if (old_edge)
 		agent_answer_add(
@@ -309,7 +311,9 @@ void agent_filter_rm(struct agent *a, const struct agent_filter_choice *c,
 		say_remaining(a, &e, text);
 	}
 	if (count)
-		remove_all(&(struct agent_changes){.agent = a, .request = q, .is_ban = c->owner},
+		remove_all(&(struct agent_changes){.agent = a,
+						   .request = q,
+						   .is_ban = c->owner && !c->node},
 			   chosen, count, text);
 	else if (may_lack_filters(a, c->service))
 		agent_ops_refuse(

@@ -78,7 +78,7 @@ void agent_history_record(struct agent *a, const struct applied *done)
 	}
 	if (a->loop)
 		announce(a, e);
-	agent_lost_backends_note(a, e);
+	agent_losses_note(a, e);
 	a->ops->has_new_guard |= e->guard_s > 0;
 	a->ops->may_owe_sequel |= history_is_undo(e);
 	for (size_t i = 0; i < e->count; i++)
@@ -224,7 +224,7 @@ void agent_history_tick(struct agent *a)
 {
 	struct gossip_shared shared;
 
-	agent_lost_backends_tick(a);
+	agent_losses_tick(a);
 	if (a->ops->history.expired_parts <= SPARE_PARTS || gossip_core_is_recalling(a->core))
 		return;
 	struct spare_keys keys = {.agent = a, .wanted = DELETIONS_PER_TICK, .takes_orphans = true};

@@ -107,14 +107,14 @@ void agent_merge_soon(struct agent *a); /* a record or an entry has arrived */
 void agent_conflict_problems(const struct agent *a, struct problem_list *l);
 void agent_sequels_tick(struct agent *a);
 
-/* ---- lost_backends.c */
+/* ---- losses.c */
 /* The id of the last change in which a backend's own node has set its weight, or 0. */
 uint32_t agent_weight_setter(const struct agent *a, const struct node_id *owner, const char *key);
 /* Records a conflict if the order has replaced a weight that the ordering node had not seen. */
 void agent_report_unseen_weight(struct agent *a, const char *key, const struct model_backend *was,
 				const struct model_weight_order *order);
-void agent_lost_backends_note(struct agent *a, const struct history_entry *e); /* has arrived */
-void agent_lost_backends_tick(struct agent *a);
+void agent_losses_note(struct agent *a, const struct history_entry *e); /* has arrived */
+void agent_losses_tick(struct agent *a);
 
 /* ---- service.c */
 /* Its first VIP that this edge won't announce, or NULL. */

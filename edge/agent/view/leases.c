@@ -100,6 +100,7 @@ int agent_lease_begin(struct agent *a, struct model_lease *l)
 
 	l->node = a->self;
 	l->id = 1 + randombytes_uniform(UINT32_MAX);
+	l->first_id = 0;
 	if (!agent_may_lease(a, &a->self))
 		return -EPERM;
 	if (!l->duration_ms)

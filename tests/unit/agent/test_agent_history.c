@@ -325,13 +325,13 @@ static void test_entry_when_its_node_is_no_writer_then_it_changes_nothing(void *
 	expect(-EPERM, "not in service_writers");
 }
 
-static void test_timed_filter_when_renewed_and_removed_at_once_then_conflict(void **state)
+static void renew_and_remove(const char *owner)
 {
 	struct model_filter f = {
 		.verb = DP_FILTER_DENY, .prefix.bits = 128, .lease.duration_ms = 3600000};
 	const struct agent_filter_choice choice = {"", .prefix = &f.prefix};
 
-	(void)state;
+	snprintf(f.lease.owner, sizeof(f.lease.owner), "%s", owner);
 	assert_int_equal(ip_parse("203.0.113.7", &f.prefix.addr), 0);
 	agent_filter_add(on(a), &f, &by_root);
 	accepted();
@@ -355,6 +355,19 @@ static void test_timed_filter_when_renewed_and_removed_at_once_then_conflict(voi
 	assert_conflict(NULL);
 }
 
+static void test_timed_filter_when_renewed_and_removed_at_once_then_conflict(void **state)
+{
+	(void)state;
+	renew_and_remove("");
+}
+
+/* The renewal of such a ban is not in the history. */
+static void test_owned_ban_when_renewed_and_removed_at_once_then_conflict(void **state)
+{
+	(void)state;
+	renew_and_remove("fail2ban");
+}
+
 #define MESH_TEST(f) cmocka_unit_test_setup_teardown(f, open_with_service, close_all)
 
 int main(void)
@@ -368,6 +381,7 @@ int main(void)
 		MESH_TEST(test_crash_when_a_set_is_sent_but_not_stored_then_conflict),
 		MESH_TEST(test_crash_when_a_timed_filter_is_answered_then_it_stays),
 		MESH_TEST(test_timed_filter_when_renewed_and_removed_at_once_then_conflict),
+		MESH_TEST(test_owned_ban_when_renewed_and_removed_at_once_then_conflict),
 		MESH_TEST(test_bound_when_bans_and_drains_flood_then_services_stay),
 		MESH_TEST(test_bound_when_a_change_is_oversized_then_done_without_undo),
 		MESH_TEST(test_entry_when_its_node_is_no_writer_then_it_changes_nothing),
