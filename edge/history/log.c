@@ -21,7 +21,7 @@ struct log_part {
 struct log_entry {
 	struct history_entry e; /* first, for history_next() */
 	UT_hash_handle hh;
-	struct log_entry *prev, *next;
+	struct log_entry *prev, *next, *topic_prev, *topic_next;
 	struct log_part *parts;
 	size_t part_count; /* that have arrived */
 	uint8_t *body;	   /* NULL unless the entry is complete and readable */
@@ -58,21 +58,19 @@ static void expire(struct history *h, struct log_entry *x)
 	x->is_expired = true;
 	drop_body(x);
 	DL_DELETE(h->kept, x);
+	DL_DELETE2(h->used[x->e.head.topic].kept, x, topic_prev, topic_next);
 	DL_APPEND(h->expired, x);
 }
 
-static void trim(struct history *h, uint8_t topic)
+static void trim(struct history *h, const struct history_use *used)
 {
-	const struct history_use *used = &h->used[topic];
+	for (;;) {
+		struct log_entry *oldest = used->kept->topic_prev;
 
-	for (struct log_entry *x = h->kept->prev, *newer; x != h->kept; x = newer) {
-		newer = x->prev;
-		if (x->e.head.topic != topic)
-			continue;
 		if (used->entries <= HISTORY_KEPT_ENTRIES &&
-		    used->parts - x->e.head.part_count < HISTORY_KEPT_PARTS)
-			break;
-		expire(h, x);
+		    used->parts - oldest->e.head.part_count < HISTORY_KEPT_PARTS)
+			return;
+		expire(h, oldest);
 	}
 }
 
@@ -94,10 +92,11 @@ static struct log_entry *add_entry(struct history *h, const struct history_head 
 	x->e.writer = *writer;
 	HASH_ADD(hh, h->by_id, e.head.id, sizeof(head->id), x);
 	DL_INSERT_INORDER(h->kept, x, newest_first);
+	DL_INSERT_INORDER2(h->used[head->topic].kept, x, newest_first, topic_prev, topic_next);
 	h->used[head->topic].entries++;
 	h->used[head->topic].parts += head->part_count;
 	h->last_order = MAX(h->last_order, head->order);
-	trim(h, head->topic);
+	trim(h, &h->used[head->topic]);
 	return x;
 }
 

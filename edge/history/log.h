@@ -19,6 +19,7 @@ struct history {
 	struct log_entry *by_id;
 	struct log_part *by_key;
 	struct history_use {
+		struct log_entry *kept; /* of this topic, in the same order */
 		size_t entries, parts;
 	} used[HISTORY_TOPICS];
 	size_t expired_parts;

@@ -7,6 +7,7 @@
 #include "bpf/abi/dp_hash.h"
 #include "edge/base/array.h"
 #include "edge/plan/internal.h"
+#include "gossip/base/hash.h"
 
 struct adopt {
 	struct plan_state *s;
@@ -150,6 +151,7 @@ static int adopt_backends(struct adopt *a)
 		ent->idx = i;
 		ent->word = word;
 		plan_backend_key_of(a->view, known->backend_idx, &ent->key);
+		ent->name = plan_name_hash(&ent->key, HASH_INIT);
 		s->backend_count++;
 	}
 	qsort(s->backend, s->backend_count, sizeof(*s->backend), plan_backend_ent_cmp);

@@ -8,6 +8,7 @@
 
 #include "edge/plan/internal.h"
 #include "edge/route/relays.h"
+#include "gossip/base/hash.h"
 
 static int no_room(struct plan_work *w, enum plan_pool_kind kind)
 {
@@ -336,6 +337,7 @@ int plan_diff_backend(struct plan_work *w, const struct plan_backend_ent *old, s
 
 	*next = (struct plan_backend_ent){
 		.key = *key,
+		.name = old ? old->name : plan_name_hash(key, HASH_INIT),
 		.word = DP_BE_WORD(up ? DP_BE_UP : DP_BE_DEAD, node_idx, b->backend.token),
 	};
 	if (old && !is_left_out) {

@@ -146,6 +146,8 @@ struct plan_backend_ent { /* by key */
 	struct plan_backend_key key;
 	uint32_t idx;
 	uint64_t word;
+	uint64_t
+		name; /* plan_name_hash(), which the sums need for all backends after each change */
 };
 /* The earlier owners in other regions. Each change of a table's rows resets all but `listed` and `shift`. Sets are of dp_former_bits(). */
 struct plan_distant {

@@ -131,6 +131,7 @@ int plan_need_after(const struct route_view *view, size_t node_idx,
 		.count = count,
 		.node_idx = node_idx};
 	uint32_t before[DP_TABLES], after[DP_TABLES];
+	struct route_view affected;
 	int rc = -ENOMEM;
 
 	if (!x.service || !x.backend || !x.key)
@@ -142,7 +143,8 @@ int plan_need_after(const struct route_view *view, size_t node_idx,
 	qsort(x.key, count, sizeof(*x.key), plan_backend_ent_cmp);
 	extract(&x, view, false);
 	rc = measure(&x.view, before);
-	extract(&x, view, true);
+	affected = x.view;
+	extract(&x, &affected, true);
 	for (const struct plan_change *c = change; c < change + count; c++) {
 		if (!c->is_removed && c->to->kind == MODEL_KIND_SERVICE)
 			x.service[x.view.service_count++] = c->to->service;

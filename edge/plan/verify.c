@@ -333,7 +333,7 @@ struct plan_summing *plan_summing_new(const struct plan_state *s)
 	for (uint32_t i = 0; i < x->backends; i++)
 		x->backend[i] = hash_end(0);
 	for (size_t i = 0; i < s->backend_count; i++)
-		x->backend[s->backend[i].idx] = plan_name_hash(&s->backend[i].key, HASH_INIT);
+		x->backend[s->backend[i].idx] = s->backend[i].name;
 	for (; x->count < s->svc_count; x->count++) {
 		const struct plan_svc_ent *svc = &s->svc[x->count];
 		struct summing_svc *to = &x->svc[x->count];

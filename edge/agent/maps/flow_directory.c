@@ -107,11 +107,14 @@ void agent_flow_dir_tick(struct agent *a)
 	const struct route_view *v = &a->world->view;
 	/* A silent node may have a backend that its region's summary omits. */
 	bool is_all = v->capacity_count && a->view->trust.reached < v->node_count;
+	bool has_silent = is_all;
 
 	route_trust_clients(&a->view->trust, own.has_heard, agent_now_ms(a));
 	if (!a->maps->plan || agent_is_invalid(a, AGENT_PLAN))
 		return;
-	for (size_t i = 0; i < r->entry_count; i++)
+	for (size_t i = 0; i < v->node_count; i++)
+		has_silent |= route_node_is_silent(&v->node[i]);
+	for (size_t i = 0; has_silent && i < r->entry_count; i++)
 		if (is_all || route_entry_has_node(v, &r->entry[i], route_node_is_silent))
 			(void)write_workers(a, &r->entry[i]); /* the next tick tries again */
 }
