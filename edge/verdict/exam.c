@@ -79,9 +79,11 @@ static bool is_closed(const struct verdict_port *p, const struct verdict_exam *x
 /* A flood can also keep a queue full, so an overflowing one needs a witness, unless it had stalled before. */
 static bool is_stalled(const struct verdict_port *p, const struct verdict_exam *x, uint64_t now_ms)
 {
-	/* Replies to earlier long polls count as served, but the queue then keeps every new connection. */
-	bool has_accepted = p->round.has_served &&
-			    x->queued < x->queued_before + p->round.sign[DP_SIGN_ACCEPTED];
+	/* Replies to earlier long polls count as served, but the queue then keeps every new connection.
+	 * Unfinished handshakes are missing from it too, so a stall ends only if half are missing. */
+	uint32_t opened = p->round.sign[DP_SIGN_ACCEPTED];
+	uint32_t kept = p->fault == FAULT_STALLED ? (opened + 1) / 2 : opened;
+	bool has_accepted = p->round.has_served && x->queued < x->queued_before + kept;
 	bool has_drained = is_single(p) && !x->drops && x->queued <= DATAGRAM_BYTES &&
 			   p->round.sign[DP_SIGN_REQUEST] > DATAGRAM_BYTES / DATAGRAM_MIN_BYTES;
 	bool has_read = p->l4_proto == IPPROTO_TCP ? has_accepted

@@ -584,6 +584,21 @@ static void test_only_an_unserved_flow_fails_a_trial_amid_a_hosts_send_errors(vo
 	}
 }
 
+static void test_an_unfinished_handshake_and_a_late_reply_end_no_stall(void **state)
+{
+	struct verdict_exam x = {FOUND, .queued_before = 88, .queued = 94};
+
+	(void)state;
+	begin(0);
+	verdict_port_exam_begin(&port, now_ms);
+	port.fault = FAULT_STALLED;
+	port.round.has_served = true;
+	port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_ACCEPTED] = 7;
+	assert_int_equal(verdict_examine(&port, &x, now_ms).fault, FAULT_STALLED);
+	x.queued = 90;
+	assert_int_equal(verdict_examine(&port, &x, now_ms).fault, FAULT_NONE);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -623,6 +638,7 @@ int main(void)
 		cmocka_unit_test(test_an_answer_to_another_address_does_not_overrule_the_clients),
 		cmocka_unit_test(test_a_reply_in_the_span_after_its_request_delays_no_fault),
 		cmocka_unit_test(test_lucky_siblings_do_not_make_a_run_of_long_polls_a_loss),
+		cmocka_unit_test(test_an_unfinished_handshake_and_a_late_reply_end_no_stall),
 		cmocka_unit_test(test_one_waiting_datagram_of_many_is_no_stalled_queue),
 		cmocka_unit_test(
 			test_an_allow_list_explains_the_shortfall_after_its_strangers_have_left),
