@@ -300,7 +300,10 @@ static float typical_share(const struct verdict_port *p)
 bool verdict_is_below_siblings(const struct verdict_port *p)
 {
 	const struct verdict_share *s = &p->share;
-	bool is_diluted = sibling_share(p) < SIBLING_SHARE_MIN;
+	float best = counts_standby(p) ? p->sibling.share_max : p->sibling.peer_share_max;
+	/* A standby that does not count must not raise the share of the other siblings either. */
+	float share = best < p->sibling.share_max ? MIN(best, sibling_share(p)) : sibling_share(p);
+	bool is_diluted = share < SIBLING_SHARE_MIN;
 	bool may_be_junk = (p->is_pinned && !s->is_witnessed) || (s->served && !s->is_loss);
 	/* A sibling with few flows understates its share. */
 	float clean_share = typical_share(p) * MIN(SIBLING_SHARE_CLEAN, s->asked / (s->asked + 4));
@@ -309,7 +312,7 @@ bool verdict_is_below_siblings(const struct verdict_port *p)
 	if (!s->shortfall || !is_comparable(p) ||
 	    (is_diluted && (s->served || p->fault || !p->sibling.is_serving)))
 		return false;
-	evidence = verdict_share_evidence(s, sibling_share(p));
+	evidence = verdict_share_evidence(s, share);
 	if (p->fault)
 		return evidence > 0;
 	if (s->has_fallen && s->served && s->evidence < EVIDENCE_OF_PARTIAL)
@@ -317,8 +320,7 @@ bool verdict_is_below_siblings(const struct verdict_port *p)
 	/* Pinned junk reaches no sibling, so it must have gone on while the siblings served. */
 	if (p->is_pinned && !s->is_witnessed && p->history->asked_ms <= p->comparison.idle_ms)
 		return false;
-	if ((counts_standby(p) ? p->sibling.share_max : p->sibling.peer_share_max) <=
-	    (may_be_junk ? clean_share : 0))
+	if (best <= (may_be_junk ? clean_share : 0))
 		return false;
 	return s->is_lasting &&
 	       evidence >= (s->is_loss && !is_diluted ? EVIDENCE_WITH_LOSS : EVIDENCE_WITHOUT_LOSS);
@@ -328,11 +330,13 @@ bool verdict_is_tentative(const struct verdict_port *p)
 {
 	const struct verdict_share *s = &p->share;
 	bool may_be_chance = s->loss_evidence < SURE_LOSS_EVIDENCE;
+	bool has_junk = s->expected < SHARE_WITH_JUNK ||
+			(s->served && s->may_have_junk && !s->is_inherited);
 
 	if (!p->sibling.has_standby)
 		return s->served && may_be_chance;
 	/* A standby cannot confirm the fault later, so there must be a sign of junk. */
-	return s->expected < SHARE_WITH_JUNK && (may_be_chance || (!s->served && !s->is_witnessed));
+	return has_junk && (may_be_chance || (!s->served && !s->is_witnessed));
 }
 
 bool verdict_has_alternative(const struct verdict_port *p, uint64_t now_ms)

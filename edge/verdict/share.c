@@ -9,8 +9,7 @@
 #define SPAN_AGE_MS 30000u /* an older span belongs to the past */
 #define DUE_MS 1000u	   /* a younger span's flows may still be waiting for their replies */
 #define LASTING_MS 2000u   /* between the first and the last span of a shortfall */
-#define LULL_MS                                                                                    \
-	6000u /* likewise, if it may be a lull; edges avoid a narrow path within this time */
+#define LULL_MS 6000u	   /* likewise, if it may be a lull or a narrow path */
 #define LASTING_SPANS 3u
 #define PAUSE_MS 4000u /* without a new flow */
 #define STALE_MS 10000u
@@ -135,6 +134,7 @@ void verdict_history_restart(struct verdict_history *h, uint64_t since_ms)
 	while (h->span_count && h->span[h->span_count - 1].at_ms < since_ms)
 		retire_span(h);
 	h->span_count = 0;
+	h->span->at_ms = 0; /* the time out of use is no pause of the clients */
 }
 
 /* ---- evidence */
@@ -300,6 +300,16 @@ static float loss_evidence(const struct window *w)
 	return usual - served + (served > 0 ? served * logf(served / usual) : 0);
 }
 
+/* Do added flows explain at least a third of the shortfall? */
+static bool has_added_flows(const struct window *w)
+{
+	float scale = w->kept_seconds / MAX(w->before.seconds, 1);
+	float added = w->counts.asked - scale * w->before.asked;
+	float missing = scale * w->before.served - w->counts.served;
+
+	return 2 * added > missing;
+}
+
 /* Do the newest flows fare clearly better than those of the whole window? */
 static bool has_risen(const struct window *w)
 {
@@ -388,6 +398,7 @@ static struct verdict_share describe_fall(const struct verdict_history *h, const
 	if (!s.is_loss)
 		s = describe(w, expected, now_ms);
 	s.loss_evidence = loss_evidence(w);
+	s.may_have_junk = has_added_flows(w);
 	s.is_clear_loss = s.evidence >= CLEAR_EVIDENCE && expected >= SHARE_CLEAN &&
 			  !w->counts.late && s.served < BELOW * fminf(served_before(w), s.asked);
 	/* A share that was low already stays low, so that the siblings can judge it. */

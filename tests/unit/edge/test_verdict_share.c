@@ -429,6 +429,27 @@ static void test_chance_and_yielded_flows_rarely_make_added_flows_look_like_a_lo
 	}
 }
 
+static void test_junk_of_the_usual_clients_rarely_leaves_them_on_a_maintenance_page(void **state)
+{
+	const struct scene s = {REAL(6, 8), {CLIENTS(6, 8), JUNK}};
+	unsigned faults = 0, lasting = 0;
+
+	(void)state;
+	for (long i = 0; i < 80; i++) {
+		struct counts c;
+
+		begin(&s, i % 2 ? "nm" : "nnm", i / 2);
+		if (!world_run(20, s.real, s.other).faults)
+			continue;
+		faults++;
+		(void)world_run(50, s.real, s.other);
+		c = world_run(20, s.real, s.other);
+		lasting += 2 * c.to_spares > c.flows;
+	}
+	assert_in_range(faults, 0, 6);
+	assert_in_range(lasting, 0, 1);
+}
+
 static void test_clients_soon_return_from_a_maintenance_page_although_junk_goes_on(void **state)
 {
 	const struct scene s = {REAL(6, 8), {STRANGERS(20, 20), JUNK}};
@@ -579,6 +600,8 @@ int main(void)
 			test_chance_and_yielded_flows_rarely_make_added_flows_look_like_a_loss),
 		cmocka_unit_test(
 			test_clients_soon_return_from_a_maintenance_page_although_junk_goes_on),
+		cmocka_unit_test(
+			test_junk_of_the_usual_clients_rarely_leaves_them_on_a_maintenance_page),
 		cmocka_unit_test(test_clients_that_return_amid_junk_fail_no_backend),
 		cmocka_unit_test(test_junk_that_outnumbers_the_clients_keeps_no_primary_out),
 		cmocka_unit_test(test_a_hang_that_looks_like_junk_is_proved_again_ever_less_often),
