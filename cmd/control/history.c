@@ -279,6 +279,7 @@ int ctl_change_guard(const struct ctl_look *l, const struct ctl_args *a, struct 
 	ctl_key_uint(o, "answered", p->served);
 	ctl_key_uint(o, "passed", p->passed);
 	ctl_key_uint(o, "dropped", p->limited);
+	ctl_key_uint(o, "reset", p->reset);
 	return 0;
 }
 

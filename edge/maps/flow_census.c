@@ -17,6 +17,7 @@
 #define BATCH                                                                                      \
 	256 /* entries in one system call; a bucket of the hash must fit, and they stay in the cache */
 #define PROBE_AFTER_S 2	  /* a connection that was heard more recently has its socket */
+#define RECENT_S 10	  /* about as long as the baseline of a guard */
 #define LOOKUPS_MAX 24576 /* in one walk, for backends that are not drained: some 60 ms */
 
 struct walk {
@@ -91,29 +92,75 @@ static int by_slot_and_hash(const void *x, const void *y)
 	return (a->hash > b->hash) - (a->hash < b->hash);
 }
 
+/* NULL: there is no room. */
+static struct census_use *use_of(struct census_uses *all, const struct dp_flow_rev_key *k,
+				 const struct dp_flow_rev *r)
+{
+	struct census_target target = {.l4_proto = k->l4_proto,
+				       .port = ntohs(r->vport_be),
+				       .token = DP_TOKEN(r->slot, r->use_count)};
+	struct census_use *u;
+
+	memcpy(target.vip.b, r->vip, sizeof(r->vip));
+	HASH_FIND(hh, all->by_target, &target, sizeof(target), u);
+	if (!u && HASH_COUNT(all->by_target) < CENSUS_USES_MAX && (u = calloc(1, sizeof(*u)))) {
+		u->target = target;
+		HASH_ADD(hh, all->by_target, target, sizeof(target), u);
+	}
+	all->is_partial |= !u;
+	return u;
+}
+
+struct entry_facts {
+	bool is_assured, is_open, is_recent, has_backend;
+};
+
+static void count_use(struct census_uses *all, const struct dp_flow_rev_key *k,
+		      const struct dp_flow_rev *r, struct entry_facts f)
+{
+	struct census_use *u = f.is_open || f.is_recent ? use_of(all, k, r) : NULL;
+
+	if (!u)
+		return;
+	if (k->l4_proto != IPPROTO_TCP) {
+		bool is_finished = !f.is_assured && (r->state & DP_FLOW_ANSWERED);
+
+		u->ongoing += f.is_recent && !is_finished;
+		u->finished += f.is_recent && is_finished;
+	} else if ((f.is_assured && f.is_open) || (r->state & DP_FLOW_ORPHAN)) {
+		u->connections++;
+		u->ongoing += f.is_recent || f.has_backend;
+	} else if (r->state & DP_FLOW_CLOSING) {
+		/* After a SYN scan, the entry still has the proof of its handshake. */
+		u->finished += r->proof <= DP_REQUEST_MISSED;
+	}
+}
+
 static void count_entry(struct walk *w, const struct dp_flow_rev_key *k,
 			const struct dp_flow_rev *r, bool is_assured)
 {
 	bool is_tcp = k->l4_proto == IPPROTO_TCP;
 	int32_t silent_s = (int32_t)(w->now_s - r->seen_s); /* negative if heard during the walk */
+	struct entry_facts f = {.is_assured = is_assured, .is_recent = silent_s <= RECENT_S};
 	struct census_backend *b;
-	bool is_open;
 
 	if (r->slot >= DP_LOCAL_MAX || (r->state & DP_FLOW_DIRECT))
 		return;
 	b = &w->census->backend[r->slot];
-	if (!b->token || DP_TOKEN_USE(b->token) != r->use_count)
-		return;
-	is_open = dp_flow_is_open(is_tcp, r->state, is_assured, silent_s,
-				  is_tcp ? b->tcp_idle_s : b->udp_idle_s);
-	if (is_tcp ? is_open : silent_s <= (int32_t)dp_udp_idle_max_s(is_assured, b->udp_idle_s))
-		list_flow(&w->census->list, k, r, b, is_assured);
-	if (!is_open)
-		return;
-	if (is_tcp)
-		b->tcp += !is_assured || silent_s < PROBE_AFTER_S || !is_socket_over(w, k, r);
-	else if (k->l4_proto == IPPROTO_UDP)
-		b->udp++;
+	f.has_backend = b->token && DP_TOKEN_USE(b->token) == r->use_count;
+	f.is_open = dp_flow_is_open(is_tcp, r->state, is_assured, silent_s,
+				    is_tcp ? b->tcp_idle_s : b->udp_idle_s);
+	if (f.has_backend) {
+		if (is_tcp ? f.is_open
+			   : silent_s <= (int32_t)dp_udp_idle_max_s(is_assured, b->udp_idle_s))
+			list_flow(&w->census->list, k, r, b, is_assured);
+		if (f.is_open && is_tcp && is_assured && silent_s >= PROBE_AFTER_S)
+			f.is_open = !is_socket_over(w, k, r);
+		b->tcp += f.is_open && is_tcp;
+		b->udp += f.is_open && k->l4_proto == IPPROTO_UDP;
+	}
+	if (w->census->uses.is_wanted)
+		count_use(&w->census->uses, k, r, f);
 }
 
 static void count_set(struct walk *w, const struct dp_young *set)

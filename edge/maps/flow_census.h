@@ -11,6 +11,7 @@
 #include "bpf/abi/dp_flow_open.h"
 #include "edge/base/ip.h"
 #include "edge/ipc/map_fds.h"
+#include "gossip/base/hash_table.h"
 
 struct census_backend {
 	/* Set by the caller. */
@@ -45,10 +46,31 @@ struct census_list {
 	bool is_partial; /* memory or CENSUS_FLOWS_MAX did not suffice */
 };
 
+/* The flows to one port of a VIP and one backend. Any of the three may have been removed. */
+struct census_use {
+	struct census_target {
+		struct ip_addr vip;
+		uint16_t l4_proto, port;
+		uint32_t token;
+	} target;
+	uint32_t connections; /* established, or just reset by this worker */
+	uint32_t ongoing;     /* connections, and recent UDP flows that may continue */
+	uint32_t finished;    /* recently: closed connections, and single answered datagrams */
+	UT_hash_handle hh;
+};
+#define CENSUS_USES_MAX (1u << 17)
+
+struct census_uses {
+	bool is_wanted;	 /* set by the caller, which also frees the table */
+	bool is_partial; /* memory or CENSUS_USES_MAX did not suffice */
+	struct census_use *by_target;
+};
+
 struct flow_census {
 	int rev_fd, young_fd; /* the caller's */
 	struct dp_host host;
 	struct census_list list;
+	struct census_uses uses;
 	struct census_backend backend[DP_LOCAL_MAX]; /* by token slot */
 };
 

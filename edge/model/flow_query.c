@@ -52,10 +52,32 @@ static void pack_reply(struct model_packer *p, const struct flow_message *m)
 	}
 }
 
+static int encode_cut(const struct flow_message *m, uint8_t *buf, size_t cap)
+{
+	struct model_packer p;
+
+	model_pack_begin(&p, buf, cap, m->is_reply ? 8 : 3);
+	model_pack_key_uint(&p, m->is_reply ? "r" : "q", m->id);
+	model_pack_key_uint(&p, "g", m->change_id);
+	if (m->is_reply) {
+		model_pack_key_uint(&p, "p", m->is_pending);
+		model_pack_key_text(&p, "v", m->cut.service);
+		model_pack_key_uint(&p, "o", m->cut.ongoing);
+		model_pack_key_uint(&p, "i", m->cut.finished);
+		model_pack_key_uint(&p, "x", m->cut.reset);
+		model_pack_key_uint(&p, "w", m->cut.is_complete);
+	} else {
+		model_pack_key_uint(&p, "a", m->max_age_ms);
+	}
+	return model_pack_end(&p);
+}
+
 int flow_message_encode(const struct flow_message *m, uint8_t *buf, size_t cap)
 {
 	struct model_packer p;
 
+	if (m->change_id)
+		return encode_cut(m, buf, cap);
 	model_pack_begin(&p, buf, cap, m->is_reply ? 4u + m->is_list : m->scope ? 9 : 4);
 	if (m->is_reply)
 		pack_reply(&p, m);
@@ -131,6 +153,12 @@ int flow_message_decode(const uint8_t *buf, size_t len, struct flow_message *ret
 		MODEL_UINT("k", m.has_drain, 1),
 		MODEL_OTHER("h", m, read_hashes, .seen = &m.is_list),
 		MODEL_OTHER("c", m, read_counts),
+		MODEL_UINT("g", m.change_id, UINT32_MAX),
+		MODEL_TEXT("v", m.cut.service),
+		MODEL_UINT("o", m.cut.ongoing, UINT32_MAX),
+		MODEL_UINT("i", m.cut.finished, UINT32_MAX),
+		MODEL_UINT("x", m.cut.reset, UINT32_MAX),
+		MODEL_UINT("w", m.cut.is_complete, 1),
 		{0},
 	};
 

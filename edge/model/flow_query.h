@@ -24,9 +24,18 @@ struct flow_count {
 	bool is_known;
 };
 
+/* The flows of one worker that a change has cut off. edge/maps/flow_census.h defines the counts. */
+struct flow_cut {
+	char service[MODEL_NAME_MAX]; /* one that had flows on a removed address or port, or "" */
+	uint32_t ongoing, finished;   /* those flows */
+	uint32_t reset;		      /* connections of removed backends, of any service */
+	bool is_complete;
+};
+
 struct flow_message {
 	uint64_t id; /* chosen by the sender of the query, repeated in the reply */
 	bool is_reply;
+	uint32_t change_id; /* not 0: the query asks only for `cut`, and the reply has it */
 	/* Of a query. It names backends by token, or names a drain. */
 	uint32_t max_age_ms; /* the counts must come from a walk that began at most so long ago */
 	uint32_t token[FLOW_QUERY_TOKENS_MAX];
@@ -39,6 +48,7 @@ struct flow_message {
 	/* Of a reply. */
 	bool is_pending; /* the flow table is being walked: ask again */
 	bool has_drain;	 /* the sender's maps give the drained backends no new flows */
+	struct flow_cut cut;
 	/* One for each token; for a drain, the sum over the sender's backends that it covers. */
 	struct flow_count count[FLOW_QUERY_TOKENS_MAX];
 	size_t count_count;

@@ -12,7 +12,7 @@ int outcome_report_encode(const struct outcome_report *report, uint8_t *buf, siz
 
 	while (buckets && !report->added.replies[buckets - 1])
 		buckets--;
-	model_pack_begin(&p, buf, cap, report->token == DP_TOKEN_NONE ? 11 : 9);
+	model_pack_begin(&p, buf, cap, report->token == DP_TOKEN_NONE ? 10 : 8);
 	model_pack_key_text(&p, "s", report->service);
 	model_pack_key_uint(&p, "b", report->token);
 	model_pack_key_uint(&p, "f", report->added.flows);
@@ -26,9 +26,6 @@ int outcome_report_encode(const struct outcome_report *report, uint8_t *buf, siz
 	} else {
 		model_pack_key_uint(&p, "o", (uint32_t)report->added.half_open);
 	}
-	model_pack_key_array(&p, "w", report->used.count);
-	for (size_t i = 0; i < report->used.count; i++)
-		msgpack_pack_uint32(&p.pk, report->used.id[i]);
 	model_pack_key_array(&p, "h", buckets);
 	for (size_t i = 0; i < buckets; i++)
 		msgpack_pack_uint64(&p.pk, report->added.replies[i]);
@@ -43,20 +40,6 @@ static int read_replies(struct mp_reader *r, void *to)
 
 	for (size_t i = 0; !rc && i < count; i++)
 		rc = mp_read_uint(r, UINT32_MAX, &added->replies[i]);
-	return rc;
-}
-
-static int read_uses(struct mp_reader *r, void *to)
-{
-	struct outcome_uses *used = to;
-	int rc = mp_read_array(r, MODEL_PORTS_MAX, &used->count);
-
-	for (size_t i = 0; !rc && i < used->count; i++) {
-		uint64_t id = 0;
-
-		rc = mp_read_uint(r, OUTCOME_USE(UINT8_MAX, UINT16_MAX), &id);
-		used->id[i] = (uint32_t)id;
-	}
 	return rc;
 }
 
@@ -75,7 +58,6 @@ int outcome_report_read(struct mp_reader *r, struct outcome_report *ret_report)
 		MODEL_UINT("p", report.packets.passed, UINT64_MAX),
 		MODEL_UINT("l", report.packets.limited, UINT64_MAX),
 		MODEL_UINT("x", report.packets.flood, UINT64_MAX),
-		MODEL_OTHER("w", report.used, read_uses),
 		MODEL_OTHER("h", report.added, read_replies),
 		{0},
 	};

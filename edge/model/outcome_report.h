@@ -11,9 +11,6 @@
 #include "edge/model/outcomes.h"
 #include "gossip/base/mp.h"
 
-/* A service's port, or the first of a range. With protocol 0, the number is an address family: 4 or 6. */
-#define OUTCOME_USE(l4_proto, number) ((uint32_t)(l4_proto) << 16 | (number))
-
 struct outcome_report {
 	char service[MODEL_NAME_MAX];
 	uint32_t token; /* DP_TOKEN_NONE: the sender is an edge that has dropped these flows */
@@ -22,10 +19,6 @@ struct outcome_report {
 		uint64_t passed, limited;
 		uint64_t flood; /* the part of `passed` that is far above the usual rate */
 	} packets;		/* of an edge */
-	struct outcome_uses {
-		uint32_t id[MODEL_PORTS_MAX]; /* OUTCOME_USE() */
-		size_t count;
-	} used; /* of a worker: the backend's ports that had requests; of an edge: the families */
 };
 
 int outcome_report_encode(const struct outcome_report *report, uint8_t *buf, size_t cap);

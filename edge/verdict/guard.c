@@ -74,11 +74,17 @@ static struct finding certain(bool is_worse, unsigned int before, unsigned int a
 	return (struct finding){is_worse ? WORSE : WELL, before, after, EVIDENCE_MIN};
 }
 
+/* A single request may be a port scan. */
+bool verdict_guard_is_used(unsigned int ongoing, unsigned int finished)
+{
+	return ongoing || finished > 1;
+}
+
 static struct finding find_removed(const struct comparison *c)
 {
 	const struct guard_facts *f = c->facts;
 
-	return certain(f->now.used < f->before.used, f->before.used, f->now.used);
+	return certain(verdict_guard_is_used(f->ongoing, f->finished), f->ongoing + f->finished, 0);
 }
 
 static struct finding find_off_air(const struct comparison *c)

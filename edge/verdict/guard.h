@@ -38,24 +38,24 @@ void verdict_guard_add(struct guard_counts *sum, const struct guard_counts *more
 struct guard_state {
 	unsigned int vips;
 	unsigned int announced; /* VIPs that have an announcing edge and a usable backend */
-	unsigned int used;	/* ports and address families that had clients before the change */
 	unsigned int failing;	/* backends */
 };
 
 struct guard_facts {
 	struct guard_counts whole; /* of all regions, before the change */
 	struct guard_state before, now;
+	unsigned int ongoing, finished; /* flows on the addresses and ports that it has removed */
 	double limit_pps;      /* the lowest new limit; 0 if a new rule drops at any rate */
 	bool has_new_backends; /* the change has added or altered a backend, or its ports */
 	bool has_new_limits;   /* or filters, other than bans */
 	bool has_new_bans;     /* of single clients */
-	bool has_lost_address; /* or port, and no node can tell whether it had clients */
+	bool has_lost_address; /* or port, and some node cannot tell whether it had clients */
 	bool has_blind_edge;   /* its release counts no drops */
 };
 
 enum guard_harm {
 	GUARD_HARMLESS,
-	GUARD_HARM_REMOVED,  /* the figures are guard_state.used */
+	GUARD_HARM_REMOVED,  /* the figures are flows */
 	GUARD_HARM_OFF_AIR,  /* guard_state.announced */
 	GUARD_HARM_BACKENDS, /* guard_state.failing */
 	GUARD_HARM_DROPPED,  /* percent of the packets */
@@ -86,6 +86,8 @@ struct guard_record {
 /* Adds the counts of one step, in which every node has reported. */
 struct guard_verdict verdict_guard(struct guard_record *r, const struct guard_facts *f,
 				   const struct guard_counts *step);
+/* Do these flows show that an address or port has clients? */
+bool verdict_guard_is_used(unsigned int ongoing, unsigned int finished);
 /* Was there enough traffic, before and after the change, to notice an outage? */
 bool verdict_guard_has_traffic(const struct guard_record *r);
 

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # How soon a guard reverts harmful changes, and how many harmless ones it reverts under varying traffic.
-# HARMLESS_GUARD is the duration of each of the ten rounds of harmless changes; ROUNDS=0 skips them.
+# HARMLESS_GUARD is the duration of each of the twelve rounds of harmless changes; ROUNDS=0 skips them.
 . tests/net/net.sh
 # shellcheck source=tests/lab/guard.sh
 . tests/lab/guard.sh
@@ -15,6 +15,8 @@ HARMLESS=(
 	'service set @ hash=source --force'
 	'service set @ --add-port udp/7002'
 	'service set @ --rm-port udp/7001 --force'
+	'service set @ --vip % --force'
+	'service set @ --rm-port udp/7004-7006 --add-port udp/7004 --force'
 	'filter add deny 203.0.113.0/24 --service @'
 	'filter add deny 192.0.2.34/32 --service @'
 	"backend set @ $APP --weight 50"
@@ -27,7 +29,7 @@ show_row() { printf '%-13s %s: %s\n' "$1" "$(tail -n 1 "$LAB_DIR/$1.out")" "$(ta
 guard_lab
 lab_app second fra-1 tests/lab/guard_traffic.py serve
 guard_each guard_add_row "${HARMS[@]}"
-for ((i = 0; i < SERVICES; i++)); do guard_service "s$i" "${KINDS[i % ${#KINDS[@]}]}" 4; done
+for ((i = 0; i < SERVICES; i++)); do guard_service "s$i" "${KINDS[i % ${#KINDS[@]}]}+" 4; done
 guard_traffic pps
 for ((i = 0; i < SERVICES; i++)); do lab_ctl fra-1 backend add "s$i" 10.1.1.2 >/dev/null; done
 guard_each guard_start_row "${HARMS[@]}"
@@ -37,13 +39,13 @@ guard_each show_row "${HARMS[@]}"
 kept=0 unjudged=0 failed=0
 for ((round = 0; round < ${ROUNDS:-${#HARMLESS[@]}}; round++)); do
 	for ((i = 0; i < SERVICES; i++)); do
-		GUARD=${HARMLESS_GUARD:-20s} guard_start_row "s$i" '' '' "${HARMLESS[(round + i / 2) % ${#HARMLESS[@]}]}"
+		GUARD=${HARMLESS_GUARD:-20s} guard_start_row "s$i" '' '' "${HARMLESS[(round + i) % ${#HARMLESS[@]}]}"
 	done
 	guard_wait
 	for ((i = 0; i < SERVICES; i++)); do
 		case $(<"$LAB_DIR/s$i.out") in
 		*'too little traffic'*'exit 0'*) unjudged=$((unjudged + 1)) ;;
-		*' is kept'*'exit 0'*) kept=$((kept + 1)) ;;
+		*' is kept: no harm'*'exit 0'*) kept=$((kept + 1)) ;;
 		*) failed=$((failed + 1)) && cat "$LAB_DIR/s$i.out" ;;
 		esac
 	done

@@ -1,13 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # A lab for guarded changes, with one service for each change. Source it after tests/net/net.sh.
-# The edges fra-1 and nyc-1 have a client each. The worker fra-2 has the backends and makes the changes.
+# The edges fra-1 and nyc-1 have a client each. The worker fra-2 has the backends and makes the changes, unless WRITER names another node.
 # MODE=summaries uses region summaries.
 declare -A VIP=()
 NEAR=() FAR=()
 APP=10.1.2.2
 
-# SERVICE|TRAFFIC|PATTERN OF THE REASON|COMMAND, in which @ is the service
+# SERVICE|TRAFFIC|PATTERN OF THE REASON|COMMAND, in which @ is the service and % its main VIP
+# TRAFFIC is a kind of tests/lab/guard_traffic.py. "+" adds a second VIP and a port range, and "+KIND" a few clients of both.
 # shellcheck disable=SC2034 # the scripts read it
 HARMS=(
 	'pps|udp|dropped|service set @ pps=1'
@@ -16,9 +17,12 @@ HARMS=(
 	'closed|tcp|dropped|service set @ closed=on --force'
 	'deny|udp|dropped|filter add deny 192.0.2.0/24 --service @ --force'
 	'one-region|udp|dropped|filter add deny 192.0.2.32/28 --service @ --force'
-	'vip|udp|clients use|service set @ --vip 198.51.100.254 --force'
-	'port|udp|clients use|service set @ --rm-port udp/7000 --force'
-	'removal|tcp|clients use|service rm @ --force'
+	'vip|udp|removed addresses|service set @ --vip 198.51.100.254 --force'
+	'port|udp|removed addresses|service set @ --rm-port udp/7000 --force'
+	'removal|tcp|removed addresses|service rm @ --force'
+	'minor-vip|udp+tcp|removed addresses|service set @ --vip % --force'
+	'idle-vip|+idle|removed addresses|service set @ --vip % --force'
+	'range|udp+log|removed addresses|service set @ --rm-port udp/7004-7006 --add-port udp/7004 --force'
 	'closed-port|tcp||service set @ --add-port tcp/7000:7009 --force'
 	'mute-port|udp||service set @ --add-port udp/7000:7003 --force'
 	'slow-port|udp|slow replies|service set @ --add-port udp/7000:7002 --force'
@@ -51,14 +55,18 @@ guard_lab() {
 guard_app_listens() { lab_in fra-2 ss -Htln | grep -q :7000; }
 
 guard_service() { # NAME [TRAFFIC [SWING]]
+	local main minor second=198.51.100.$((${#VIP[@]} + 101))
+	IFS=+ read -r main minor <<<"${2:-}"
 	VIP[$1]=198.51.100.$((${#VIP[@]} + 1))
+	local options=(--vip "${VIP[$1]}" --port udp/7000 --port tcp/7000 --port udp/7001)
+	[[ ${2:-} != *+* ]] || options+=(--vip "$second" --port udp/7004-7006 --port tcp/7005)
 	{
-		lab_ctl fra-2 service add "$1" --vip "${VIP[$1]}" --port udp/7000 --port tcp/7000 --port udp/7001 &&
-			lab_ctl fra-2 backend add "$1" $APP
+		lab_ctl fra-2 service add "$1" "${options[@]}" && lab_ctl fra-2 backend add "$1" $APP
 	} >/dev/null 2>&1 || lab_die "cannot add the service $1"
-	[ -n "${2:-}" ] || return 0
-	NEAR+=("${VIP[$1]},7000,$2,20,${3:-1}")
-	FAR+=("${VIP[$1]},7000,$2,5,${3:-1}")
+	[ -z "$minor" ] || FAR+=("$second,7005,$minor,2,1")
+	[ -n "$main" ] || return 0
+	NEAR+=("${VIP[$1]},7000,$main,20,${3:-1}")
+	FAR+=("${VIP[$1]},7000,$main,5,${3:-1}")
 }
 
 guard_traffic() { # SERVICE: returns when that one has had about ten seconds of traffic
@@ -74,7 +82,7 @@ guard_change() { # SERVICE DURATION COMMAND
 	local words began=${EPOCHREALTIME/./}
 	read -ra words <<<"${3//@/$1}"
 	{
-		lab_ctl fra-2 "${words[@]}" --guard "$2"
+		lab_ctl "${WRITER:-fra-2}" "${words[@]/#%/${VIP[$1]}}" --guard "$2"
 		echo "exit $? after $(((${EPOCHREALTIME/./} - began) / 1000)) ms"
 	} >"$LAB_DIR/$1.out" 2>&1
 }

@@ -2,11 +2,12 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 """The clients and the application of tests/lab/guard.sh.
 
-serve         echoes on TCP and UDP port 7000 and UDP port 7001. UDP port 7002 replies
-              after 0.3 s, and 7003 never. No port replies to the datagram "log".
+serve         echoes on TCP ports 7000 and 7005, and UDP ports 7000 to 7006. Port 7002
+              replies after 0.3 s, and 7003 never. None replies to the datagram "log".
 ask SPEC...   sends requests at random times. SPEC is ADDRESS,PORT,KIND,RATE,SWING.
               Every 1 to 6 s, the rate is drawn anew within a factor of SWING of RATE.
               With a swing, one such period in eight is silent.
+              The kind "idle" only holds one TCP connection open.
 """
 
 import asyncio
@@ -34,8 +35,9 @@ class Connection(asyncio.Protocol):
 
 
 async def serve():
-    for port in range(7000, 7004):
+    for port in range(7000, 7007):
         await loop.create_datagram_endpoint(Datagrams, ("0.0.0.0", port))
+    await loop.create_server(Connection, "0.0.0.0", 7005)
     await (await loop.create_server(Connection, "0.0.0.0", 7000)).serve_forever()
 
 
@@ -52,6 +54,8 @@ async def ask(spec):
     address, port, kind, rate, swing = spec.split(",")
     target, dice = (address, int(port)), random.Random(spec)
     s, end = None, 0
+    if kind == "idle":
+        return await loop.create_connection(asyncio.Protocol, *target)
     while True:
         if loop.time() >= end:
             if swing != "1" and dice.random() < 1 / 8:

@@ -64,9 +64,8 @@ struct own_backend {
 		struct model_outcomes reported; /* the part that other nodes were told */
 	} * outcomes;				/* NULL until it has traffic */
 	struct own_load *load;			/* NULL unless its service balances by load */
-	uint32_t used_ports;	    /* a bit for each port with a request since the last report */
-	uint64_t compared_ms;	    /* when a sibling was last seen in doubt */
-	uint64_t slow_ms;	    /* when its slow start began, 0 = it is over */
+	uint64_t compared_ms;			/* when a sibling was last seen in doubt */
+	uint64_t slow_ms;			/* when its slow start began, 0 = it is over */
 	uint64_t refusing_until_ms; /* its service has refused a client for lack of room */
 	uint64_t unanswered_ms;	    /* its first request since the last reply; 0 = none */
 	/* backends/history.c; enum model_health_was, MODEL_WAS_SAME = not known yet */

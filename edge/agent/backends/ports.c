@@ -80,7 +80,6 @@ static void set_ports(struct own_backend *o, const struct model_port *want, size
 	agent_ports_free(o);
 	o->port = port;
 	o->port_count = count;
-	o->used_ports = 0;
 	checked = agent_port_find(o, model_check_proto(check), check_port);
 	if (checked) {
 		checked->is_checked = checked->record.is_required = true;

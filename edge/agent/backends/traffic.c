@@ -73,8 +73,6 @@ static void observe_port(struct own_backend *o, size_t idx, const struct dp_puls
 		o->unanswered_ms = 0;
 	else if (t.sign[DP_SIGN_REQUEST] && !o->unanswered_ms)
 		o->unanswered_ms = now_ms;
-	if (t.sign[DP_SIGN_REQUEST])
-		o->used_ports |= 1u << idx;
 	verdict_port_observe(&p->record, &t, now_ms);
 }
 

@@ -64,7 +64,7 @@ static void take_sample(struct agent *a, struct service_drops *d, uint64_t rules
 			       : 0;
 
 		agent_recent_packets(
-			a, d->service, d->family,
+			a, d->service,
 			&(struct outcome_packets){.passed = passed,
 						  .limited = DP_DROPS_LIMITED(drops),
 						  .flood = (uint64_t)(flood * (double)passed)});

@@ -12,6 +12,7 @@ struct agent_census {
 	uint64_t next_ms;		    /* no walk begins earlier */
 	uint64_t list_until_ms;		    /* walks list the flows until then */
 	uint64_t tcp_until_ms;		    /* and all connections until then */
+	uint64_t uses_until_ms;		    /* walks count the flows by target until then */
 };
 
 struct agent_surveys {
@@ -55,6 +56,13 @@ void agent_flows_reply(struct agent *a, const struct node_id *asker,
 /* Does this node's view have the drain with this override key? */
 bool agent_drain_is_in_view(struct agent *a, const char *drain);
 
+/* ---- cut.c */
+struct census_use;
+/* Has the service lost an address or a port? */
+bool agent_service_shrinks(const struct model_service *was, const struct model_service *is);
+struct flow_cut agent_cut_count(const struct agent *a, const struct history_entry *e,
+				const struct census_use *uses);
+
 /* ---- recent.c */
 void agent_recent_tick(struct agent *a); /* every second */
 void agent_recent_recv(struct agent *a, const struct node_id *sender, const uint8_t *payload,
@@ -62,7 +70,7 @@ void agent_recent_recv(struct agent *a, const struct node_id *sender, const uint
 void agent_recent_expire(struct agent *a); /* frees everything if the agent is closing */
 /* This edge has dropped so many new flows. The next round reports them. */
 void agent_recent_dropped(struct agent *a, const char *service, uint32_t flows);
-void agent_recent_packets(struct agent *a, const char *service, uint8_t family,
+void agent_recent_packets(struct agent *a, const char *service,
 			  const struct outcome_packets *added);
 
 /* ---- drops.c */

@@ -39,7 +39,6 @@ struct edge_counts {
 	char service[MODEL_NAME_MAX];
 	uint64_t flows;
 	struct outcome_packets packets;
-	bool has_ipv4, has_ipv6;
 	UT_hash_handle hh;
 };
 
@@ -226,8 +225,7 @@ void agent_recent_dropped(struct agent *a, const char *service, uint32_t flows)
 		d->flows = MIN(d->flows + flows, UINT32_MAX);
 }
 
-void agent_recent_packets(struct agent *a, const char *service, uint8_t family,
-			  const struct outcome_packets *added)
+void agent_recent_packets(struct agent *a, const char *service, const struct outcome_packets *added)
 {
 	struct edge_counts *d = counts_of(a, service);
 
@@ -236,8 +234,6 @@ void agent_recent_packets(struct agent *a, const char *service, uint8_t family,
 	d->packets.passed += added->passed;
 	d->packets.limited += added->limited;
 	d->packets.flood += added->flood;
-	d->has_ipv4 |= added->passed && family == 4;
-	d->has_ipv6 |= added->passed && family == 6;
 }
 
 static size_t fill_with_dropped(struct agent_recent *r, uint8_t buf[GOSSIP_DIRECT_MAX])
@@ -251,10 +247,6 @@ static size_t fill_with_dropped(struct agent_recent *r, uint8_t buf[GOSSIP_DIREC
 		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): HASH_DEL has moved the head on */
 		report.added.flows = r->dropped->flows;
 		report.packets = r->dropped->packets;
-		if (r->dropped->has_ipv4)
-			report.used.id[report.used.count++] = OUTCOME_USE(0, 4);
-		if (r->dropped->has_ipv6)
-			report.used.id[report.used.count++] = OUTCOME_USE(0, 6);
 		memcpy(report.service, r->dropped->service, sizeof(report.service));
 		len = outcome_report_encode(&report, buf + used, GOSSIP_DIRECT_MAX - used);
 		if (len < 0)
@@ -262,19 +254,6 @@ static size_t fill_with_dropped(struct agent_recent *r, uint8_t buf[GOSSIP_DIREC
 		used += (size_t)len;
 		forget_oldest_dropped(r);
 	}
-	return used;
-}
-
-static struct outcome_uses used_ports(const struct own_backend *o)
-{
-	const struct model_service *s = agent_service_find(o->agent, o->model.service);
-	struct model_ports all = s ? model_backend_ports(&o->model, s) : (struct model_ports){0};
-	struct outcome_uses used = {0};
-
-	for (size_t i = 0; i < all.count; i++)
-		if (o->used_ports >> i & 1)
-			used.id[used.count++] =
-				OUTCOME_USE(all.port[i].l4_proto, all.port[i].ports.lo);
 	return used;
 }
 
@@ -289,18 +268,16 @@ static size_t fill_message(struct agent *a, uint8_t buf[GOSSIP_DIRECT_MAX])
 		struct outcome_report report = {0};
 		int len;
 
-		if (!n || (!o->used_ports && !memcmp(&n->all, &n->reported, sizeof(n->all))))
+		if (!n || !memcmp(&n->all, &n->reported, sizeof(n->all)))
 			continue;
 		memcpy(report.service, o->model.service, sizeof(report.service));
 		report.token = o->model.token;
 		report.added = model_outcomes_since(&n->all, &n->reported);
-		report.used = used_ports(o);
 		len = outcome_report_encode(&report, buf + used, GOSSIP_DIRECT_MAX - used);
 		if (len < 0)
 			break;
 		used += (size_t)len;
 		n->reported = n->all;
-		o->used_ports = 0;
 	}
 	return used;
 }

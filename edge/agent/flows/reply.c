@@ -25,8 +25,10 @@ struct census_work {
 
 static void work_free(struct census_work *w)
 {
-	if (w)
-		free(w->census.list.flow);
+	if (!w)
+		return;
+	HASH_FREE_ALL(w->census.uses.by_target, free);
+	free(w->census.list.flow);
 	free(w);
 }
 
@@ -34,6 +36,10 @@ void agent_census_tick(struct agent *a)
 {
 	struct agent_census *c = &a->flows->census;
 
+	if (c->last && agent_now_ms(a) >= c->uses_until_ms) {
+		HASH_FREE_ALL(c->last->census.uses.by_target, free);
+		c->last->census.uses.is_wanted = false;
+	}
 	if (!c->last || !c->last->census.list.is_wanted || agent_now_ms(a) < c->list_until_ms)
 		return;
 	free(c->last->census.list.flow);
@@ -144,6 +150,7 @@ static void begin_walk(struct agent *a)
 	w->census.rev_fd = fcntl(a->maps->fds.rev, F_DUPFD_CLOEXEC, 0);
 	w->census.young_fd = fcntl(a->maps->fds.young, F_DUPFD_CLOEXEC, 0);
 	describe_backends(a, &w->census);
+	w->census.uses.is_wanted = w->begun_ms < a->flows->census.uses_until_ms;
 	if (w->begun_ms < a->flows->census.list_until_ms)
 		describe_list(a, &w->census.list);
 	(void)uv_queue_work(a->uv, &w->req, on_work, on_work_done); /* fails without on_work only */
@@ -232,6 +239,27 @@ static bool list_flows(const struct agent *a, const struct node_id *asker,
 	if (total > FLOW_QUERY_HASHES_MAX)
 		r->hash_count = 0;
 	r->is_list = true;
+	return true;
+}
+
+/* ---- guarded changes */
+
+/* False: a walk is needed first, or the change has yet to arrive. */
+static bool count_cut(struct agent *a, const struct flow_message *query, struct flow_cut *cut)
+{
+	const struct history_entry *e = history_find(&a->ops->history, query->change_id);
+	const struct census_work *last = a->flows->census.last;
+
+	if (!a->maps->mapw) {
+		cut->is_complete = !a->cfg.fwd_socket;
+		return true;
+	}
+	a->flows->census.uses_until_ms = agent_now_ms(a) + KEEP_LIST_MS;
+	if (!e || !last || !last->census.uses.is_wanted ||
+	    agent_now_ms(a) - last->begun_ms > query->max_age_ms)
+		return false;
+	*cut = agent_cut_count(a, e, last->census.uses.by_target);
+	cut->is_complete = !last->status && !last->census.uses.is_partial;
 	return true;
 }
 
@@ -334,7 +362,10 @@ void agent_flows_reply(struct agent *a, const struct node_id *asker,
 	struct flow_message r = {
 		.id = query->id, .is_reply = true, .count_count = query->token_count};
 
-	if (!strncmp(query->drain, HEARD_PREFIX, strlen(HEARD_PREFIX))) {
+	if (query->change_id) {
+		r.change_id = query->change_id;
+		r.is_pending = !count_cut(a, query, &r.cut);
+	} else if (!strncmp(query->drain, HEARD_PREFIX, strlen(HEARD_PREFIX))) {
 		r.has_drain = hears(&a->world->view, query->drain + strlen(HEARD_PREFIX));
 	} else if (query->drain[0]) {
 		r.count_count = 1;

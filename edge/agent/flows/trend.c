@@ -49,23 +49,6 @@ struct guard_counts agent_trend_baseline(const struct agent *a, const struct tre
 	return faded(a, r, MAX(agent_now_ms(a), due_ms) - due_ms);
 }
 
-/* A single report may be a port scan. */
-bool agent_trend_is_used(const struct agent *a, const struct trend_use *u)
-{
-	return u->previous_ms && agent_now_ms(a) - u->previous_ms < IDLE_MS &&
-	       agent_now_ms(a) - u->last_ms < fade_ms(a);
-}
-
-static void note_use(struct trend *t, uint32_t id)
-{
-	struct trend_use *u = t->use;
-
-	for (size_t i = 0; i < TREND_USES_MAX && u->id != id; i++)
-		if (t->use[i].id == id || t->use[i].last_ms < u->last_ms)
-			u = &t->use[i];
-	*u = (struct trend_use){id, t->reported_ms, u->id == id ? u->last_ms : 0};
-}
-
 static struct guard_counts counts_of(const struct outcome_report *report)
 {
 	const struct outcome_packets *p = &report->packets;
@@ -125,8 +108,6 @@ void agent_trend_add(struct agent *a, const struct node_id *sender,
 	if (!t || !n)
 		return;
 	t->reported_ms = agent_now_ms(a);
-	for (size_t i = 0; i < report->used.count; i++)
-		note_use(t, report->used.id[i]);
 	r = region_of(a, t, n->node.region);
 	if (!r)
 		return;

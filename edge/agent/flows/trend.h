@@ -7,15 +7,9 @@
 #include "edge/model/outcome_report.h"
 #include "edge/verdict/guard.h"
 
-#define TREND_USES_MAX (2 * MODEL_PORTS_MAX) /* beyond that, the oldest is replaced */
-
 struct trend {
 	char service[MODEL_NAME_MAX];
 	uint64_t reported_ms;
-	struct trend_use {
-		uint32_t id; /* of outcome_report.used */
-		uint64_t last_ms, previous_ms;
-	} use[TREND_USES_MAX];
 	struct trend_region {
 		char name[MODEL_NAME_MAX];  /* of the reporting nodes' region */
 		struct guard_counts total;  /* without seconds */
@@ -33,7 +27,6 @@ void agent_trend_add(struct agent *a, const struct node_id *sender,
 /* NULL: the service has had no traffic. No trend expires while a change is guarded. */
 struct trend *agent_trend(const struct agent *a, const char *service);
 struct guard_counts agent_trend_baseline(const struct agent *a, const struct trend_region *r);
-bool agent_trend_is_used(const struct agent *a, const struct trend_use *u);
 void agent_trend_expire(struct agent *a); /* frees everything if the agent is closing */
 
 #endif

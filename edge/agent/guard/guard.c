@@ -15,6 +15,7 @@
 #define HALF_TICK_MS 500
 #define STEPS_MIN (GUARD_ONSET_STEPS + GUARD_STREAK_STEPS - 1)
 #define MAJORITY_WAIT_MS 5000 /* for a brief suspicion to end */
+#define SURVEY_MS 10000	      /* enough for a walk through the largest flow table */
 #define FAILURE_SHOWN_MS 600000
 
 struct guard {
@@ -24,6 +25,10 @@ struct guard {
 	uint64_t writer_lost_ms, orphaned_ms;
 	uint64_t ended_order; /* of the newest entry at that time */
 	struct watch *watches;
+	struct survey_query *query; /* for the flows that the change has cut off; NULL once read */
+	size_t query_count;
+	bool is_asking;	   /* the survey borrows the queries */
+	bool is_uncounted; /* a node has not reported all such flows */
 	struct guard_progress progress;
 	UT_hash_handle hh;
 };
@@ -87,6 +92,62 @@ static bool add_watches(struct guard *g, const struct history_entry *e, struct w
 	return has_memory;
 }
 
+static void on_survey(void *arg)
+{
+	struct guard *g = arg;
+
+	g->is_asking = false;
+}
+
+/* Any worker may have flows on a removed address, but a node removes only its own backends. False: no memory. */
+static bool ask_for_cut_flows(struct agent *a, struct guard *g, const struct history_entry *e)
+{
+	struct survey_config cfg = {
+		.timeout_ms = SURVEY_MS, .is_patient = true, .cb = on_survey, .arg = g};
+	const struct route_view *v = &a->world->view;
+	bool has_shrunk = false, has_lost_backend = false;
+
+	for (const struct watch *w = g->watches; w; w = w->next)
+		has_shrunk |= w->has_shrunk;
+	for (size_t i = 0; i < e->count; i++)
+		has_lost_backend |= e->item[i].kind == MODEL_KIND_BACKEND && !e->item[i].is.len;
+	if (!has_shrunk && !has_lost_backend)
+		return true;
+	g->query = cfg.query = calloc(v->node_count + 1, sizeof(*g->query));
+	if (!g->query)
+		return false;
+	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++)
+		if (!node_id_cmp(&n->id, &a->self) || (has_shrunk && route_node_is_up(n)))
+			g->query[cfg.query_count++] =
+				(struct survey_query){.node = n->id, .message.change_id = g->id};
+	g->query_count = cfg.query_count;
+	g->is_asking = !agent_survey_start(a, &cfg);
+	return g->is_asking;
+}
+
+/* Takes the replies that have arrived, so that a silent node delays no revert. */
+static void read_cut_flows(struct guard *g)
+{
+	g->is_uncounted = false;
+	for (struct survey_query *q = g->query; q < g->query + g->query_count; q++) {
+		struct flow_cut *cut = &q->message.cut;
+
+		for (struct watch *w = g->watches; w && cut->service[0]; w = w->next) {
+			if (!strcmp(w->was.name, cut->service)) {
+				w->facts.ongoing += cut->ongoing;
+				w->facts.finished += cut->finished;
+			}
+		}
+		g->progress.reset += cut->reset;
+		g->is_uncounted |= !cut->is_complete;
+		*cut = (struct flow_cut){.is_complete = cut->is_complete};
+	}
+	if (!g->is_asking) {
+		free(g->query);
+		g->query = NULL;
+	}
+}
+
 /* Without memory, this node is no judge, and reverts the change as it would after a restart. */
 void agent_guard_begin(struct agent *a, const struct problem_list *problems)
 {
@@ -97,7 +158,7 @@ void agent_guard_begin(struct agent *a, const struct problem_list *problems)
 	if (!g)
 		return;
 	c = watch_context(a, problems);
-	g->is_judge = add_watches(g, e, &c);
+	g->is_judge = add_watches(g, e, &c) && ask_for_cut_flows(a, g, e);
 	a->flows->is_guarded = true;
 	free(c.edges.edge);
 }
@@ -202,30 +263,30 @@ static void keep(struct agent *a, struct guard *g)
 	size_t judged = 0, quiet = 0;
 
 	for (const struct watch *w = g->watches; w; w = w->next) {
-		if (w->facts.has_lost_address && verdict_guard_has_traffic(&w->whole)) {
-			snprintf(reason, sizeof(reason),
-				 "service %s has kept most of its traffic, but the guard cannot "
-				 "tell "
-				 "whether the removed address or ports had clients",
-				 w->was.name);
-			conclude(a, g, GUARD_UNJUDGED, reason);
-			return;
-		}
 		judged += verdict_guard_has_traffic(&w->whole);
 		quiet += !verdict_guard_has_traffic(&w->whole);
 	}
-	if (quiet)
+	/* A revert would not restore these connections, and the next attempt would reset more. */
+	if (g->progress.reset)
+		snprintf(reason, sizeof(reason),
+			 "it has reset %llu established connection%s, which a revert cannot "
+			 "restore; drain a backend before you remove it",
+			 (unsigned long long)g->progress.reset, g->progress.reset == 1 ? "" : "s");
+	else if (g->is_uncounted)
+		snprintf(reason, sizeof(reason),
+			 "a node did not report its flows, so the guard cannot tell whether the "
+			 "removal has cut off clients");
+	else if (!judged)
+		snprintf(reason, sizeof(reason),
+			 "there was too little traffic before or after it to judge it");
+	else if (quiet)
 		snprintf(reason, sizeof(reason),
 			 "no harm was found, but %zu of %zu services had too little traffic to "
 			 "judge",
 			 quiet, quiet + judged);
 	else
 		snprintf(reason, sizeof(reason), "no harm was found");
-	if (judged)
-		conclude(a, g, GUARD_KEPT, reason);
-	else
-		conclude(a, g, GUARD_UNJUDGED,
-			 "there was too little traffic before or after it to judge it");
+	conclude(a, g, judged && !g->is_uncounted ? GUARD_KEPT : GUARD_UNJUDGED, reason);
 }
 
 /* True: a service is harmed. */
@@ -237,7 +298,10 @@ static bool step(struct agent *a, struct guard *g, const struct problem_list *pr
 	struct guard_counts sum = {0};
 	bool is_harmed = false;
 
+	if (g->query)
+		read_cut_flows(g);
 	for (struct watch *w = g->watches; w && !is_harmed; w = w->next) {
+		w->facts.has_lost_address = w->has_shrunk && g->is_uncounted;
 		is_harmed = watch_step(w, &c, seconds, why);
 		verdict_guard_add(&sum, &w->whole.after, 1);
 	}
@@ -270,7 +334,7 @@ static void judge(struct agent *a, struct guard *g, const struct problem_list *p
 	g->progress.elapsed_ms = now_ms - g->began_ms;
 	if (now_ms + HALF_TICK_MS >= g->stepped_ms + g->step_ms && step(a, g, problems, why))
 		conclude(a, g, GUARD_REVERTED, why);
-	else if (is_in_doubt(g))
+	else if (g->query || is_in_doubt(g))
 		return;
 	else if (now_ms >= f.due_ms && verdict_may_keep(&f))
 		keep(a, g);
@@ -304,6 +368,7 @@ static void forget(struct agent *a, struct guard *g)
 	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): only the head has no predecessor */
 	HASH_DEL(a->guards->by_id, g);
 	watch_free(g->watches);
+	free(g->query);
 	free(g);
 }
 
@@ -321,7 +386,9 @@ void agent_guards_tick(struct agent *a, const struct problem_list *problems)
 	a->flows->is_guarded = false;
 	HASH_ITER(hh, a->guards->by_id, g, next)
 	{
-		if (g->ended_ms && !history_find(h, g->id)) {
+		if (g->ended_ms && g->query) {
+			read_cut_flows(g);
+		} else if (g->ended_ms && !history_find(h, g->id)) {
 			forget(a, g);
 		} else if (!g->ended_ms && !follow_history(a, g)) {
 			a->flows->is_guarded |= !g->writer_lost_ms;
@@ -340,7 +407,6 @@ const struct guard_progress *agent_guard_progress(struct agent *a, uint32_t id)
 	return g && g->is_judge ? &g->progress : NULL;
 }
 
-/* Problems are public, and the cause of the failure may quote a private field. */
 /* An operator or another guard has since changed one of the objects. */
 static bool is_taken_over(const struct history *h, const struct guard *g)
 {
@@ -355,6 +421,7 @@ static bool is_taken_over(const struct history *h, const struct guard *g)
 	return false;
 }
 
+/* Problems are public, and the cause of the failure may quote a private field. */
 void agent_guard_problems(const struct agent *a, struct problem_list *l)
 {
 	char id[9];

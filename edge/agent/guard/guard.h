@@ -18,6 +18,7 @@ struct guard_progress {
 	enum guard_phase phase;
 	uint64_t elapsed_ms, duration_ms;
 	uint64_t flows, served, passed, limited; /* since the change, of all its services */
+	uint64_t reset; /* connections of the backends that it has removed */
 	char reason[HISTORY_MESSAGE_MAX];
 	char failure[HISTORY_MESSAGE_MAX]; /* of the revert */
 };

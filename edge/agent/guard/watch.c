@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "edge/agent/view/view.h"
+#include "edge/agent/flows/internal.h"
 #include "edge/model/share.h"
 
 /* Other detectors find these harms, which the counts may miss. */
@@ -17,7 +17,7 @@ static const enum problem harmful[] = {
 static const struct {
 	const char *what, *unit;
 } wording[GUARD_HARMS] = {
-	[GUARD_HARM_REMOVED] = {"ports and addresses that clients use fell", ""},
+	[GUARD_HARM_REMOVED] = {"flows on the removed addresses or ports fell", ""},
 	[GUARD_HARM_OFF_AIR] = {"VIPs with an announcing edge and a usable backend fell", ""},
 	[GUARD_HARM_BACKENDS] = {"failing backends rose", ""},
 	[GUARD_HARM_DROPPED] = {"packets dropped by limits and filters rose", " %"},
@@ -43,18 +43,12 @@ bool watch_has_old_node(const struct agent *a)
 
 struct watch_context watch_context(const struct agent *a, const struct problem_list *problems)
 {
-	struct watch_context c = {a, problems, .edges = agent_announcers(a),
-				  .has_old_node = watch_has_old_node(a)};
+	struct watch_context c = {a, problems, .edges = agent_announcers(a)};
 	const struct route_view *v = &a->world->view;
 
 	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++)
 		c.has_old_edge |= watch_is_old(n) && n->node.is_edge;
 	return c;
-}
-
-static uint8_t family_of(const struct ip_addr *vip)
-{
-	return ip_is_v4(vip) ? 4 : 6;
 }
 
 static bool has_edge(struct watch_context *c, const struct model_service *s,
@@ -80,70 +74,7 @@ static bool has_edge(struct watch_context *c, const struct model_service *s,
 	return false;
 }
 
-/* How many of the former VIPs of this family, or of both for 0, the service has kept or lost. */
-struct vip_fate {
-	unsigned int kept, lost;
-};
-
-static struct vip_fate fate_of(const struct watch *w, const struct model_service *s,
-			       uint32_t family)
-{
-	struct vip_fate fate = {0};
-
-	for (const struct ip_addr *vip = w->was.vip; vip < w->was.vip + w->was.vip_count; vip++) {
-		bool is_kept = false;
-
-		if (family && family_of(vip) != family)
-			continue;
-		for (size_t i = 0; i < s->vip_count; i++)
-			is_kept |= ip_equal(vip, &s->vip[i]);
-		fate.kept += is_kept;
-		fate.lost += !is_kept;
-	}
-	return fate;
-}
-
-/* The number of these ports that the service has. */
-static int overlap(const struct model_service *s, const struct model_port *p)
-{
-	int count = 0;
-
-	for (const struct model_port *q = s->port; q < s->port + s->port_count; q++)
-		if (q->l4_proto == p->l4_proto)
-			count += MAX(0, 1 + MIN(p->ports.hi, q->ports.hi) -
-						MAX(p->ports.lo, q->ports.lo));
-	return count;
-}
-
-/* Is any part left of what clients have used? */
-static bool offers(const struct watch *w, const struct model_service *s, uint32_t id)
-{
-	for (const struct model_port *p = w->was.port; p < w->was.port + w->was.port_count; p++)
-		if (OUTCOME_USE(p->l4_proto, p->ports.lo) <= id &&
-		    id <= OUTCOME_USE(p->l4_proto, p->ports.hi))
-			return overlap(s, p);
-	return fate_of(w, s, id).kept;
-}
-
-/* Reports name neither single VIPs nor the ports within a range, and those of older nodes name nothing. */
-static bool has_lost_address(const struct watch *w, const struct watch_context *c,
-			     const struct model_service *s)
-{
-	bool is_lost = (w->facts.has_blind_edge && fate_of(w, s, 0).lost) ||
-		       (s->edge_count && !w->was.edge_count);
-
-	for (size_t i = 0; i < w->was.edge_count; i++)
-		is_lost |= !model_service_uses_edge(s, w->was.edge[i]);
-	for (size_t i = 0; i < w->facts.before.used; i++)
-		is_lost |= fate_of(w, s, w->used[i]).lost > 0;
-	for (const struct model_port *p = w->was.port; p < w->was.port + w->was.port_count; p++)
-		is_lost |= overlap(s, p) < overlap(&w->was, p) &&
-			   (overlap(s, p) || c->has_old_node || w->facts.has_blind_edge);
-	return is_lost;
-}
-
-static struct guard_state state_of(const struct watch *w, struct watch_context *c,
-				   const struct model_service *s)
+static struct guard_state state_of(struct watch_context *c, const struct model_service *s)
 {
 	const struct world *world = c->agent->world;
 	const struct route_entry *e, *end = world->routes->entry + world->routes->entry_count;
@@ -160,8 +91,6 @@ static struct guard_state state_of(const struct watch *w, struct watch_context *
 				 !b->backend.is_draining;
 	for (size_t i = 0; i < s->vip_count; i++)
 		state.announced += has_backend[ip_is_v4(&s->vip[i])] && has_edge(c, s, &s->vip[i]);
-	for (size_t i = 0; i < w->facts.before.used; i++)
-		state.used += offers(w, s, w->used[i]);
 	return state;
 }
 
@@ -215,10 +144,7 @@ struct watch *watch_new(struct watch_context *c, const struct model_service *s)
 	/* A summary does not tell an edge's release, but each flow has at least one packet. */
 	w->facts.has_blind_edge =
 		c->has_old_edge || 2 * whole->n[GUARD_PASSED] < whole->n[GUARD_FLOWS];
-	for (size_t i = 0; t && i < TREND_USES_MAX; i++)
-		if (agent_trend_is_used(c->agent, &t->use[i]) && offers(w, s, t->use[i].id))
-			w->used[w->facts.before.used++] = t->use[i].id;
-	w->facts.before = state_of(w, c, s);
+	w->facts.before = state_of(c, s);
 	for (size_t i = 0; i < c->problems->count; i++)
 		w->old_problems |= problem_bit(w, &c->problems->entry[i]);
 	return w;
@@ -266,6 +192,9 @@ void watch_item(struct watch *w, const struct history_item *item)
 		   !model_service_decode(item->is.data, item->is.len, &s)) {
 		f->has_new_backends |= history_item_sets(item, "port");
 		note_policy(f, &w->was.policy, &s.policy);
+		w->has_shrunk |= agent_service_shrinks(&w->was, &s);
+	} else if (item->kind == MODEL_KIND_SERVICE) {
+		w->has_shrunk = true;
 	}
 }
 
@@ -292,8 +221,7 @@ bool watch_step(struct watch *w, struct watch_context *c, double seconds,
 		if (w->facts.before.announced &&
 		    problem_bit(w, &c->problems->entry[i]) & ~w->old_problems)
 			problem = c->problems->entry[i].text;
-	w->facts.now = state_of(w, c, s);
-	w->facts.has_lost_address = has_lost_address(w, c, s);
+	w->facts.now = state_of(c, s);
 	follow_regions(w, t);
 	for (size_t i = 0; t && i < w->region_count; i++) {
 		struct guard_counts step = t->region[i].total;

@@ -9,8 +9,8 @@
 
 struct watch {
 	struct model_service was;
-	uint32_t used[TREND_USES_MAX]; /* facts.before.used ids of outcome_report.used */
-	unsigned int old_problems;     /* a bit for each harmful problem that it had already */
+	bool has_shrunk;	   /* the change has removed an address or a port */
+	unsigned int old_problems; /* a bit for each harmful problem that it had already */
 	struct guard_facts facts;
 	struct guard_record whole;
 	struct watch_region {
@@ -21,7 +21,7 @@ struct watch {
 	struct watch *next;
 };
 
-/* Its release neither guards changes nor reports packets and ports. A summary does not tell. */
+/* Its release neither guards changes nor reports packets. A summary does not tell. */
 bool watch_is_old(const struct route_node *n);
 bool watch_has_old_node(const struct agent *a);
 
@@ -30,7 +30,7 @@ struct watch_context {
 	const struct agent *agent;
 	const struct problem_list *problems;
 	struct route_announcers edges; /* the caller frees edges.edge */
-	bool has_old_edge, has_old_node;
+	bool has_old_edge;
 };
 struct watch_context watch_context(const struct agent *a, const struct problem_list *problems);
 

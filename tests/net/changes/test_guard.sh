@@ -9,11 +9,13 @@
 HARMLESS=(
 	'roomy|tcp|no harm|service set @ pps=5000'
 	'ban|udp|no harm|filter add deny 192.0.2.34/32 --service @'
-	'unused|lossy|no harm|service set @ --rm-port udp/7001 --force'
+	'unused|lossy+|no harm|service set @ --vip % --rm-port udp/7001 --rm-port udp/7004-7006 --add-port udp/7004 --force'
+	"reset|+idle|reset 1 established connection,|backend rm @ $APP --force"
 	'one-way|log|"state"*"kept"|--json service set @ pps=5000'
 	'idle||too little traffic|service set @ pps=5000'
 )
 HARMS+=('no-traffic||rejects all clients|filter add deny 0.0.0.0/0 --service @')
+REMOTE='remote|+udp|removed addresses|service set @ --vip % --force'
 says() { like "$(<"$LAB_DIR/$1.out")" "$2"; } # SERVICE PATTERN
 is_reverted() { ok "$1 is reverted" says "$1" "*was reverted*service $1*$3*exit 1 *"; }
 is_kept() { ok "$1 is kept" says "$1" "*$3*exit 0 *"; }
@@ -29,17 +31,19 @@ abandon() { # NODE SERVICE PPS: starts a guarded change, and kills its edgectl
 }
 
 guard_lab
-guard_each guard_add_row "${HARMS[@]}" "${HARMLESS[@]}" 'terminal|udp' 'conflict|udp' 'spare|udp'
-lab_ctl fra-2 service set spare --vip "${VIP[spare]}" --vip 198.51.100.253 >/dev/null
-HARMLESS+=("spare||cannot tell whether the removed address|service set @ --vip ${VIP[spare]}")
+guard_each guard_add_row "${HARMS[@]}" "$REMOTE" "${HARMLESS[@]}" 'terminal|udp' 'conflict|udp'
+lab_app second fra-1 tests/lab/guard_traffic.py serve
 guard_traffic pps
+lab_ctl fra-1 backend add reset 10.1.1.2 >/dev/null
+soon passing fra-2 $((${#VIP[@]} + 1))
+WRITER=nyc-1 guard_each guard_start_row "$REMOTE"
 guard_each guard_start_row "${HARMS[@]}" 'conflict|||service set @ pps=1 hop_pps=77'
 soon has_limit fra-2 conflict 1
 LATER=$(lab_ctl fra-2 --json service set conflict pps=2 | jq -r .change)
 GUARD=10s guard_each guard_start_row "${HARMLESS[@]}"
 abandon nyc-1 terminal 1
 guard_wait
-guard_each is_reverted "${HARMS[@]}"
+guard_each is_reverted "${HARMS[@]}" "$REMOTE"
 guard_each is_kept "${HARMLESS[@]}"
 for service in closed deny vip port removal mute-port check last-backend drain; do
 	ok "the clients of $service are served again" soon answers $service

@@ -466,11 +466,10 @@ static void test_recent_when_connections_prove_unserved_then_the_share_follows(v
 	node_stop(*state);
 }
 
-static void test_trend_when_reports_arrive_then_has_their_rates_and_ports(void **state)
+static void test_trend_when_reports_arrive_then_has_their_rates(void **state)
 {
 	const struct outcome_report of_worker = {
-		"web", 1, .added = {.flows = 10, .answered = 9, .half_open = 2},
-		.used = {{OUTCOME_USE(IPPROTO_TCP, 80)}, 1}};
+		"web", 1, .added = {.flows = 10, .answered = 9, .half_open = 2}};
 	const struct trend *t;
 	struct guard_counts c;
 	struct agent *a;
@@ -479,20 +478,15 @@ static void test_trend_when_reports_arrive_then_has_their_rates_and_ports(void *
 	a = current->agent;
 	tick(2000);
 	for (int i = 0; i < 10; i++) {
-		agent_recent_packets(a, "web", 4, &(struct outcome_packets){.passed = 201});
+		agent_recent_packets(a, "web", &(struct outcome_packets){.passed = 201});
 		tick(2000);
 		report(&a->self, of_worker, 0);
 		t = agent_trend(a, "web");
-		assert_int_equal(agent_trend_is_used(a, &t->use[1]), i > 0);
 	}
 	c = agent_trend_baseline(a, t->region);
 	assert_in_range(c.n[GUARD_PASSED] / c.n[GUARD_SECONDS], 99, 102);
 	assert_int_equal(t->region->total.n[GUARD_SERVED], 70);
-	assert_int_equal(t->use[0].id, OUTCOME_USE(0, 4));
-	assert_int_equal(t->use[1].id, of_worker.used.id[0]);
-	tick(20000);
-	assert_false(agent_trend_is_used(a, &t->use[1]));
-	tick(60000);
+	tick(80000);
 	assert_null(agent_trend(a, "web"));
 	node_stop(*state);
 }
@@ -509,7 +503,7 @@ int main(void)
 		CASE(test_count_when_replies_are_lost_or_pending_then_asks_again),
 		CASE(test_count_when_a_node_never_replies_then_unknown_and_soon_given_up),
 		CASE(test_relay_when_a_query_has_an_envelope_then_it_takes_one_further_leg),
-		CASE(test_trend_when_reports_arrive_then_has_their_rates_and_ports),
+		CASE(test_trend_when_reports_arrive_then_has_their_rates),
 		CASE(test_recent_when_connections_prove_unserved_then_the_share_follows),
 		CASE(test_recent_when_edges_drop_flows_then_only_the_service_counts_them),
 		CASE(test_recent_when_time_passes_then_lasts_a_minute_and_history_an_hour),

@@ -211,6 +211,56 @@ static void test_take_when_entries_are_not_this_backends_then_none_counts(void *
 	assert_int_equal(flow_census_take(census), -ENODATA);
 }
 
+static void test_take_when_uses_are_wanted_then_counts_recent_clients(void **state)
+{
+	enum { TCP = IPPROTO_TCP, UDP = IPPROTO_UDP, RESET = DP_FLOW_CLOSING | DP_FLOW_LAPSED };
+	static const struct {
+		const char *name;
+		uint8_t l4_proto;
+		bool is_assured, is_removed;
+		uint16_t proof;
+		uint32_t state, silent_s, connections, ongoing, finished;
+	} rows[] = {
+		{"idle", TCP, true, .silent_s = 900, .connections = 1, .ongoing = 1},
+		{"idle, without its backend", TCP, true, true, .silent_s = 900, .connections = 1},
+		{"given up", TCP, .is_removed = true, .state = DP_FLOW_CLOSING | DP_FLOW_ORPHAN,
+		 .connections = 1, .ongoing = 1},
+		{"closed", TCP, .state = DP_FLOW_ENDING, .finished = 1},
+		{"closed by a reset", TCP, .state = RESET, .finished = 1},
+		{"closed long ago", TCP, .state = DP_FLOW_ENDING, .silent_s = 20},
+		{"forged SYN", TCP, .proof = 0x1234},
+		{"SYN scan", TCP, .state = RESET, .proof = 0x1234},
+		{"one way", UDP, .ongoing = 1},
+		{"one reply", UDP, .state = DP_FLOW_ANSWERED, .finished = 1},
+		{"conversation", UDP, true, .state = DP_FLOW_ANSWERED, .ongoing = 1},
+		{"silent conversation", UDP, true, .state = DP_FLOW_ANSWERED, .silent_s = 20},
+	};
+
+	(void)state;
+	need_maps();
+	census->uses.is_wanted = true;
+	for (size_t i = 0; i < COUNT(rows); i++) {
+		struct dp_flow_rev_key k = key_of(rows[i].l4_proto, 1, 2);
+		struct dp_flow_rev r = entry_of(rows[i].state, rows[i].silent_s);
+		struct census_use u = {0};
+
+		r.proof = rows[i].proof;
+		backend->token = rows[i].is_removed ? 0 : DP_TOKEN(SLOT, USE);
+		put_young(SETS - 1, !rows[i].is_assured, k, r);
+		if (rows[i].is_assured)
+			put_assured(k, r);
+		take();
+		if (census->uses.by_target)
+			u = *census->uses.by_target;
+		if (u.connections != rows[i].connections || u.ongoing != rows[i].ongoing ||
+		    u.finished != rows[i].finished)
+			fail_msg("%s: %u connections, %u ongoing, %u finished", rows[i].name,
+				 u.connections, u.ongoing, u.finished);
+		HASH_FREE_ALL(census->uses.by_target, free);
+		(void)bpf_map_delete_elem(census->rev_fd, &k); /* only an assured flow is there */
+	}
+}
+
 /* A connection on loopback, and its silent entry. Returns the listener. */
 static int connect_pair(int *ret_client, int *ret_server)
 {
@@ -287,6 +337,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		CASE(test_take_when_an_entry_is_in_this_state_then_it_counts_or_not),
 		CASE(test_take_when_a_new_flow_could_be_taken_for_one_then_it_is_listed),
+		CASE(test_take_when_uses_are_wanted_then_counts_recent_clients),
 		CASE(test_take_when_entries_are_not_this_backends_then_none_counts),
 		CASE(test_take_when_a_caller_appears_as_the_vip_then_its_socket_is_found),
 		CASE(test_take_when_sockets_are_gone_then_their_entries_do_not_count),
