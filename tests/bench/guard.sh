@@ -27,7 +27,7 @@ HARMLESS=(
 show_row() { printf '%-13s %s: %s\n' "$1" "$(tail -n 1 "$LAB_DIR/$1.out")" "$(tail -n 2 "$LAB_DIR/$1.out" | head -n 1)"; }
 
 guard_lab
-lab_app second fra-1 tests/lab/guard_traffic.py serve
+guard_app second fra-1 serve
 guard_each guard_add_row "${HARMS[@]}"
 for ((i = 0; i < SERVICES; i++)); do guard_service "s$i" "${KINDS[i % ${#KINDS[@]}]}+" 4; done
 guard_traffic pps

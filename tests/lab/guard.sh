@@ -49,8 +49,12 @@ guard_lab() {
 	lab_mesh
 	lab_start_all
 	lab_in r-fra nft "table ip provider { chain c { type filter hook forward priority -10; iifname fra-2 ip saddr $LAB_VIP4 drop; }; }"
-	lab_app server fra-2 tests/lab/guard_traffic.py serve
+	guard_app server fra-2 serve
 	soon guard_app_listens
+}
+# A starved application would look like slow replies, and starved clients like a fall in traffic.
+guard_app() { # NAME SPACE ARG...
+	lab_app "$1" "$2" nice -n -10 sh -c 'echo -10 2>/dev/null >/proc/self/autogroup; exec "$@"' sh tests/lab/guard_traffic.py "${@:3}"
 }
 guard_app_listens() { lab_in fra-2 ss -Htln | grep -q :7000; }
 
@@ -70,9 +74,10 @@ guard_service() { # NAME [TRAFFIC [SWING]]
 }
 
 guard_traffic() { # SERVICE: returns when that one has had about ten seconds of traffic
+	soon passing fra-1 ${#VIP[@]}
 	soon passing nyc-1 ${#VIP[@]}
-	lab_app near near tests/lab/guard_traffic.py ask "${NEAR[@]}"
-	lab_app far far tests/lab/guard_traffic.py ask "${FAR[@]}"
+	guard_app near near ask "${NEAR[@]}"
+	guard_app far far ask "${FAR[@]}"
 	soon guard_has_flows "$1"
 }
 guard_has_flows() { lab_ctl fra-2 --json route show "$1" | jq -e '.outcomes.flows > 200' >/dev/null; } # SERVICE

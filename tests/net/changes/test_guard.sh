@@ -15,6 +15,9 @@ HARMLESS=(
 	'idle||too little traffic|service set @ pps=5000'
 )
 HARMS+=('no-traffic||rejects all clients|filter add deny 0.0.0.0/0 --service @')
+# Few clients show that an address is used. A lost backend needs none, and they could trigger another rule first.
+HARMS=("${HARMS[@]/|udp+/|+}")
+HARMS=("${HARMS[@]/|???|usable/||usable}")
 REMOTE='remote|+udp|removed addresses|service set @ --vip % --force'
 says() { like "$(<"$LAB_DIR/$1.out")" "$2"; } # SERVICE PATTERN
 is_reverted() { ok "$1 is reverted" says "$1" "*was reverted*service $1*$3*exit 1 *"; }
@@ -22,27 +25,38 @@ is_kept() { ok "$1 is kept" says "$1" "*$3*exit 0 *"; }
 answers() { is "$(printf ask | udp_ask near "${VIP[$1]}" 7000)" ask; } # SERVICE
 has_limit() { is "$(lab_ctl "$1" export | sed -n "/^\[service $2\]/,/^$/s/^pps = //p")" "$3"; } # NODE SERVICE PPS
 prints() { like "$(lab_ctl "${@:2}")" "$1"; } # PATTERN NODE ARG...
+is_guarded() { says "$1" '*is in effect*'; } # SERVICE
 abandon() { # NODE SERVICE PPS: starts a guarded change, and kills its edgectl
-	"$OUT/edgectl" --socket "$LAB_DIR/$1/edged.sock" service set "$2" "pps=$3" --guard 10m >/dev/null 2>&1 &
+	: >"$LAB_DIR/$2.out"
+	"$OUT/edgectl" --socket "$LAB_DIR/$1/edged.sock" service set "$2" "pps=$3" --guard 10m >"$LAB_DIR/$2.out" 2>&1 &
 	local pid=$!
+	soon is_guarded "$2"
 	soon has_limit fra-1 "$2" "$3"
 	kill $pid
 	wait $pid
 }
+# The guards of these idle services find no harm until the test causes it.
+STAGED=('terminal||' 'conflict||')
+harm() { lab_ctl fra-2 backend drain "$1" $APP --force >/dev/null 2>&1; } # SERVICE
 
 guard_lab
-guard_each guard_add_row "${HARMS[@]}" "$REMOTE" "${HARMLESS[@]}" 'terminal|udp' 'conflict|udp'
-lab_app second fra-1 tests/lab/guard_traffic.py serve
+guard_each guard_add_row "${HARMS[@]}" "$REMOTE" "${HARMLESS[@]}" "${STAGED[@]}"
+guard_app second fra-1 serve
 guard_traffic pps
 lab_ctl fra-1 backend add reset 10.1.1.2 >/dev/null
 soon passing fra-2 $((${#VIP[@]} + 1))
 WRITER=nyc-1 guard_each guard_start_row "$REMOTE"
-guard_each guard_start_row "${HARMS[@]}" 'conflict|||service set @ pps=1 hop_pps=77'
-soon has_limit fra-2 conflict 1
+GUARD=8s guard_each guard_start_row "${HARMLESS[@]}"
+guard_each guard_start_row "${HARMS[@]}"
+GUARD=10m guard_each guard_start_row 'conflict|||service set @ pps=1 hop_pps=77'
+soon is_guarded conflict
 LATER=$(lab_ctl fra-2 --json service set conflict pps=2 | jq -r .change)
-GUARD=10s guard_each guard_start_row "${HARMLESS[@]}"
+harm conflict
 abandon nyc-1 terminal 1
+harm terminal
 guard_wait
+lab_app_kill near
+lab_app_kill far
 guard_each is_reverted "${HARMS[@]}" "$REMOTE"
 guard_each is_kept "${HARMLESS[@]}"
 for service in closed deny vip port removal mute-port check last-backend drain; do
