@@ -267,14 +267,15 @@ int ctl_change_guard(const struct ctl_look *l, const struct ctl_args *a, struct 
 		return e->code;
 	p = agent_guard_progress(l->cfg->agent, id);
 	if (!p)
-		return err_set(e, -ENOENT,
-			       "this edged does not guard change %08x; see edgectl history", id);
+		return err_set(e, -ENOENT, "change %08x has no guard; see edgectl history", id);
 	ctl_key_change(o, "change", id);
 	ctl_key_text(o, "state", states[p->phase]);
 	put_value(o, "reason", p->reason);
 	put_value(o, "failure", p->failure);
 	ctl_key_uint(o, "elapsed_ms", p->elapsed_ms);
 	ctl_key_uint(o, "duration_ms", p->duration_ms);
+	if (!p->is_judge)
+		return 0;
 	ctl_key_uint(o, "flows", p->flows);
 	ctl_key_uint(o, "answered", p->served);
 	ctl_key_uint(o, "passed", p->passed);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "edge/base/log.h"
+#include "gossip/base/hash.h"
 
 void ctl_peer_free_reply(struct peer *p)
 {
@@ -119,6 +120,22 @@ void ctl_ask_refuse(struct ctl_ask *ask, int err, const char *text)
 	ctl_ask_end(ask);
 }
 
+/* A retry may have another author, message or duration. */
+static uint32_t hash_command(const char *method, const struct ctl_args *a)
+{
+	struct ctl_args essential = *a;
+	msgpack_sbuffer packed = {0};
+	uint32_t hash;
+
+	essential.has &= ~CTL_CHANGE;
+	if (!strcmp(method, "publish")) /* edgectl describes a backend differently once it exists */
+		essential.has &= ~CTL_BIT(items);
+	ctl_args_pack(&essential, &packed);
+	hash = hash32(method, strlen(method)) ^ hash32(packed.data, packed.size);
+	msgpack_sbuffer_destroy(&packed);
+	return hash;
+}
+
 struct agent_request ctl_ask_request(struct ctl_ask *ask, const struct ctl_args *a)
 {
 	struct agent_request q = {.receipt = &ask->receipt,
@@ -127,6 +144,8 @@ struct agent_request ctl_ask_request(struct ctl_ask *ask, const struct ctl_args 
 				  .is_forced = a->force,
 				  .may_move_ports = !strcmp(a->verb, "force")};
 
+	if (a->guard)
+		q.command_hash = hash_command(ask->method->name, a);
 	if (a->confirm || a->confirmed)
 		q.on_outage = a->confirmed ? AGENT_OUTAGE_ACCEPT : AGENT_OUTAGE_REFUSE;
 	memcpy(q.author, a->author, sizeof(q.author));

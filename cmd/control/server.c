@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cmd/control/peer.h"
+#include "edge/agent/guard/guard.h"
 
 #define LONG_TRIES 5
 
@@ -150,6 +151,14 @@ static int start(struct ctl_ask *ask, const struct ctl_args *a, struct err *e)
 
 	q.cb = on_agent;
 	q.arg = ask;
+	/* A repeated command gets the id of its first run. apply and publish still run, because their items may be new to this node. */
+	if (q.guard_s)
+		ask->receipt.change_id =
+			agent_guard_of_command(ctl_ask_config(ask)->agent, q.command_hash);
+	if (ask->receipt.change_id && !(a->has & CTL_BIT(items))) {
+		on_agent(0, "an earlier run of this command has made the change", ask);
+		return 0;
+	}
 	if (m->async)
 		return m->async(a, ask, e);
 	if (m->change)

@@ -25,7 +25,8 @@ static void show_progress(const msgpack_object *r, unsigned int *lines)
 	if (!*lines)
 		ectl_error_line("change %s is in effect, and guarded for %llu s",
 				ectl_str(r, "change"), duration_s);
-	else if (is_terminal || elapsed_s * LOG_LINES >= *lines * duration_s)
+	else if (ectl_has(r, "flows") &&
+		 (is_terminal || elapsed_s * LOG_LINES >= *lines * duration_s))
 		fprintf(stderr,
 			"%llu s: %llu of %llu new flows answered, %llu packets passed, %llu "
 			"dropped%s",
@@ -48,7 +49,7 @@ static int show_end(const struct ectl_line *l, const msgpack_object *r, struct e
 			ectl_line("change %s is kept: %s", id, reason);
 		return 0;
 	}
-	if (!is_in(r, "reverted"))
+	if (ectl_has(r, "failure"))
 		ectl_error_line("edgectl: %s", ectl_str(r, "failure"));
 	err_set(e, -ECANCELED, "change %s %s reverted: %s", id,
 		is_in(r, "reverted") ? "was" : "could not be fully", reason);

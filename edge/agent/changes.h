@@ -28,7 +28,7 @@ struct agent_request {
 	void *arg;
 	struct agent_receipt *receipt; /* optional; it is filled in before cb runs */
 	char author[MODEL_NAME_MAX], message[HISTORY_MESSAGE_MAX];
-	uint32_t guard_s;
+	uint32_t guard_s, command_hash;
 	enum agent_on_outage on_outage;
 	bool is_root;	     /* only root may direct the relay */
 	bool is_forced;	     /* overrides the policy protect */

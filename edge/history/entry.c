@@ -55,7 +55,7 @@ int history_entry_encode(struct history_entry *e, msgpack_sbuffer *body)
 	       items.size + ITEM_BYTES_MAX + HEADING_BYTES_MAX <= BODY_BYTES_MAX)
 		err = append_item(&items, &e->item[count++]);
 	e->left_out += (uint32_t)(e->count - count);
-	model_pack_begin(&p, heading, sizeof(heading), 10);
+	model_pack_begin(&p, heading, sizeof(heading), 11);
 	model_pack_key_bool(&p, "f", e->is_forced);
 	model_pack_key_uint(&p, "y", e->type);
 	model_pack_key_uint(&p, "t", e->unix_ms);
@@ -64,6 +64,7 @@ int history_entry_encode(struct history_entry *e, msgpack_sbuffer *body)
 	model_pack_key_free_text(&p, "m", e->message, sizeof(e->message));
 	model_pack_key_uint(&p, "r", e->refers);
 	model_pack_key_uint(&p, "g", e->guard_s);
+	model_pack_key_uint(&p, "c", e->command_hash);
 	model_pack_key_uint(&p, "l", e->left_out);
 	model_pack_key_array(&p, "x", count);
 	err |= msgpack_sbuffer_write(body, (char *)heading, p.buf.len);
@@ -127,6 +128,7 @@ int history_entry_decode(struct model_bytes body, struct history_entry *e)
 		MODEL_BOOL("f", e->is_forced),
 		MODEL_UINT("r", e->refers, UINT32_MAX),
 		MODEL_UINT("g", e->guard_s, UINT32_MAX),
+		MODEL_UINT("c", e->command_hash, UINT32_MAX),
 		MODEL_UINT("l", e->left_out, UINT32_MAX),
 		MODEL_OTHER("x", *e, read_items, MODEL_REQUIRED),
 		{0},

@@ -66,7 +66,8 @@ struct history_entry {
 	uint8_t type;
 	bool is_forced;
 	uint32_t refers, guard_s;
-	uint32_t left_out; /* items for which the entry had no room */
+	uint32_t command_hash; /* of a guarded command, to recognize its repetition */
+	uint32_t left_out;     /* items for which the entry had no room */
 	uint64_t unix_ms;
 	char node[MODEL_NAME_MAX], author[MODEL_NAME_MAX], message[HISTORY_MESSAGE_MAX];
 	struct history_item *item;

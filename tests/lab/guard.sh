@@ -87,7 +87,7 @@ guard_change() { # SERVICE DURATION COMMAND
 	local words began=${EPOCHREALTIME/./}
 	read -ra words <<<"${3//@/$1}"
 	{
-		lab_ctl "${WRITER:-fra-2}" "${words[@]/#%/${VIP[$1]}}" --guard "$2"
+		lab_ctl "${WRITER:-fra-2}" "${words[@]/#%/${VIP[$1]:-}}" --guard "$2"
 		echo "exit $? after $(((${EPOCHREALTIME/./} - began) / 1000)) ms"
 	} >"$LAB_DIR/$1.out" 2>&1
 }

@@ -17,13 +17,14 @@
 #define MAJORITY_WAIT_MS 5000 /* for a brief suspicion to end */
 #define SURVEY_MS 10000	      /* enough for a walk through the largest flow table */
 #define FAILURE_SHOWN_MS 600000
+#define REVERT_FAILED "the revert failed" /* begins the message in the history */
 
 struct guard {
 	uint32_t id;
-	bool is_judge, is_witness;
+	bool is_witness;
 	uint64_t began_ms, step_ms, stepped_ms, ended_ms;
 	uint64_t writer_lost_ms, orphaned_ms;
-	uint64_t ended_order; /* of the newest entry at that time */
+	uint64_t ended_order; /* of the newest entry at that time; 0 if another node has ended it */
 	struct watch *watches;
 	struct survey_query *query; /* for the flows that the change has cut off; NULL once read */
 	size_t query_count;
@@ -158,7 +159,7 @@ void agent_guard_begin(struct agent *a, const struct problem_list *problems)
 	if (!g)
 		return;
 	c = watch_context(a, problems);
-	g->is_judge = add_watches(g, e, &c) && ask_for_cut_flows(a, g, e);
+	g->progress.is_judge = add_watches(g, e, &c) && ask_for_cut_flows(a, g, e);
 	a->flows->is_guarded = true;
 	free(c.edges.edge);
 }
@@ -187,7 +188,8 @@ static bool follow_history(struct agent *a, struct guard *g)
 	else if (history_note_on(h, e, HISTORY_UNDO))
 		end(a, g, GUARD_REVERTED, "an operator has undone it");
 	else if ((note = history_note_on(h, e, HISTORY_KEPT)))
-		end(a, g, GUARD_KEPT, note->message);
+		end(a, g, strstr(note->message, REVERT_FAILED) ? GUARD_NOT_REVERTED : GUARD_KEPT,
+		    note->message);
 	return g->ended_ms;
 }
 
@@ -214,7 +216,7 @@ static void conclude(struct agent *a, struct guard *g, enum guard_phase phase, c
 	if (is_harmful && !follow_history(a, g)) {
 		phase = GUARD_NOT_REVERTED;
 		memcpy(g->progress.failure, a->guards->answer, sizeof(g->progress.failure));
-		snprintf(q.message, sizeof(q.message), "the revert failed; %.180s", reason);
+		snprintf(q.message, sizeof(q.message), REVERT_FAILED "; %.180s", reason);
 	}
 	if (phase != GUARD_REVERTED && agent_history_note(a, HISTORY_KEPT, g->id, &q) &&
 	    !is_harmful)
@@ -331,7 +333,6 @@ static void judge(struct agent *a, struct guard *g, const struct problem_list *p
 	uint64_t now_ms = agent_now_ms(a);
 	char why[HISTORY_MESSAGE_MAX];
 
-	g->progress.elapsed_ms = now_ms - g->began_ms;
 	if (now_ms + HALF_TICK_MS >= g->stepped_ms + g->step_ms && step(a, g, problems, why))
 		conclude(a, g, GUARD_REVERTED, why);
 	else if (g->query || is_in_doubt(g))
@@ -372,17 +373,22 @@ static void forget(struct agent *a, struct guard *g)
 	free(g);
 }
 
+static void add_new(struct agent *a)
+{
+	if (!a->ops->has_new_guard)
+		return;
+	a->ops->has_new_guard = false;
+	HISTORY_EACH (e, &a->ops->history)
+		if (e->guard_s && !find(a, e->head.id) && !add(a, e))
+			a->ops->has_new_guard = true; /* the next tick tries again */
+}
+
 void agent_guards_tick(struct agent *a, const struct problem_list *problems)
 {
 	const struct history *h = &a->ops->history;
 	struct guard *g, *next;
 
-	if (a->ops->has_new_guard) {
-		a->ops->has_new_guard = false;
-		HISTORY_EACH (e, h)
-			if (e->guard_s && !find(a, e->head.id) && !add(a, e))
-				a->ops->has_new_guard = true; /* the next tick tries again */
-	}
+	add_new(a);
 	a->flows->is_guarded = false;
 	HASH_ITER(hh, a->guards->by_id, g, next)
 	{
@@ -392,7 +398,8 @@ void agent_guards_tick(struct agent *a, const struct problem_list *problems)
 			forget(a, g);
 		} else if (!g->ended_ms && !follow_history(a, g)) {
 			a->flows->is_guarded |= !g->writer_lost_ms;
-			if (g->is_judge)
+			g->progress.elapsed_ms = agent_now_ms(a) - g->began_ms;
+			if (g->progress.is_judge)
 				judge(a, g, problems);
 			else
 				stand_by(a, g);
@@ -404,21 +411,47 @@ const struct guard_progress *agent_guard_progress(struct agent *a, uint32_t id)
 {
 	const struct guard *g = find(a, id);
 
-	return g && g->is_judge ? &g->progress : NULL;
+	return g ? &g->progress : NULL;
 }
 
-/* An operator or another guard has since changed one of the objects. */
-static bool is_taken_over(const struct history *h, const struct guard *g)
+/* An operator or another guard has changed one of the objects after this place in the history. */
+static bool is_taken_over(const struct history *h, const struct guard *g, uint64_t order)
 {
 	const struct history_entry *guarded = history_find(h, g->id);
 
 	for (const struct history_entry *e = history_next(h, NULL);
-	     guarded && e && e->head.order > g->ended_order; e = history_next(h, e))
+	     guarded && e && e->head.order > order; e = history_next(h, e))
 		for (size_t i = 0; e->type <= HISTORY_REVERT && i < e->count; i++)
 			for (size_t k = 0; k < guarded->count; k++)
 				if (history_is_same_object(&e->item[i], &guarded->item[k]))
 					return true;
 	return false;
+}
+
+/* On another node, the same command may mean other backends, drains or leases. */
+static bool is_tied_to_other_node(const struct agent *a, const struct history_entry *e)
+{
+	for (size_t i = 0; i < e->count; i++)
+		if (e->item[i].kind != MODEL_KIND_SERVICE && e->item[i].kind != MODEL_KIND_FILTER)
+			return node_id_cmp(&e->writer, &a->self);
+	return false;
+}
+
+uint32_t agent_guard_of_command(struct agent *a, uint32_t command_hash)
+{
+	const struct history *h = agent_change_log(a);
+
+	add_new(a);
+	for (struct guard *g = a->guards->by_id; g; g = g->hh.next) {
+		if (g->ended_ms || follow_history(a, g))
+			continue;
+		const struct history_entry *e = history_find(h, g->id);
+
+		if (e->command_hash == command_hash && !is_tied_to_other_node(a, e) &&
+		    !is_taken_over(h, g, e->head.order))
+			return g->id;
+	}
+	return 0;
 }
 
 /* Problems are public, and the cause of the failure may quote a private field. */
@@ -427,9 +460,9 @@ void agent_guard_problems(const struct agent *a, struct problem_list *l)
 	char id[9];
 
 	for (const struct guard *g = a->guards->by_id; g; g = g->hh.next) {
-		if (g->progress.phase != GUARD_NOT_REVERTED ||
+		if (g->progress.phase != GUARD_NOT_REVERTED || !g->ended_order ||
 		    agent_now_ms(a) - g->ended_ms > FAILURE_SHOWN_MS ||
-		    is_taken_over(&a->ops->history, g))
+		    is_taken_over(&a->ops->history, g, g->ended_order))
 			continue;
 		snprintf(id, sizeof(id), "%08x", g->id);
 		problem_add(l, PROBLEM_REVERT_FAILED, PROBLEM_OF(.item = id),

@@ -17,13 +17,16 @@ enum guard_phase { GUARD_WATCHING, GUARD_KEPT, GUARD_UNJUDGED, GUARD_REVERTED, G
 struct guard_progress {
 	enum guard_phase phase;
 	uint64_t elapsed_ms, duration_ms;
+	bool is_judge; /* this edged has written the change; other nodes have no counts */
 	uint64_t flows, served, passed, limited; /* since the change, of all its services */
 	uint64_t reset; /* connections of the backends that it has removed */
 	char reason[HISTORY_MESSAGE_MAX];
 	char failure[HISTORY_MESSAGE_MAX]; /* of the revert */
 };
-/* NULL unless this edged has written the change. */
+/* NULL: the history has no such guarded change. */
 const struct guard_progress *agent_guard_progress(struct agent *a, uint32_t id);
+/* The change that this command has made, if it is still guarded and in effect. Otherwise 0. */
+uint32_t agent_guard_of_command(struct agent *a, uint32_t command_hash);
 
 /* Starts the guard of the entry that this node has just written. Call it before the routes follow that change. */
 void agent_guard_begin(struct agent *a, const struct problem_list *problems);

@@ -183,6 +183,7 @@ int agent_history_write(const struct agent_changes *c, struct history_item *item
 	struct history_entry e = {.type = c->type,
 				  .refers = c->refers,
 				  .guard_s = q->guard_s,
+				  .command_hash = q->command_hash,
 				  .is_forced = q->is_forced,
 				  .unix_ms = agent_unix_ms(),
 				  .item = item,

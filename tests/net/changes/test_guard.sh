@@ -26,6 +26,10 @@ answers() { is "$(printf ask | udp_ask near "${VIP[$1]}" 7000)" ask; } # SERVICE
 has_limit() { is "$(lab_ctl "$1" export | sed -n "/^\[service $2\]/,/^$/s/^pps = //p")" "$3"; } # NODE SERVICE PPS
 prints() { like "$(lab_ctl "${@:2}")" "$1"; } # PATTERN NODE ARG...
 is_guarded() { says "$1" '*is in effect*'; } # SERVICE
+begin() { # NODE NAME COMMAND: returns when the command follows a guard
+	WRITER=$1 GUARD=10m guard_start_row "$2" '' '' "$3"
+	soon is_guarded "$2"
+}
 abandon() { # NODE SERVICE PPS: starts a guarded change, and kills its edgectl
 	: >"$LAB_DIR/$2.out"
 	"$OUT/edgectl" --socket "$LAB_DIR/$1/edged.sock" service set "$2" "pps=$3" --guard 10m >"$LAB_DIR/$2.out" 2>&1 &
@@ -36,7 +40,7 @@ abandon() { # NODE SERVICE PPS: starts a guarded change, and kills its edgectl
 	wait $pid
 }
 # The guards of these idle services find no harm until the test causes it.
-STAGED=('terminal||' 'conflict||')
+STAGED=('terminal||' 'conflict||' 'retry||')
 harm() { lab_ctl fra-2 backend drain "$1" $APP --force >/dev/null 2>&1; } # SERVICE
 
 guard_lab
@@ -48,12 +52,19 @@ soon passing fra-2 $((${#VIP[@]} + 1))
 WRITER=nyc-1 guard_each guard_start_row "$REMOTE"
 GUARD=8s guard_each guard_start_row "${HARMLESS[@]}"
 guard_each guard_start_row "${HARMS[@]}"
-GUARD=10m guard_each guard_start_row 'conflict|||service set @ pps=1 hop_pps=77'
-soon is_guarded conflict
+begin fra-2 conflict 'service set @ pps=1 hop_pps=77'
 LATER=$(lab_ctl fra-2 --json service set conflict pps=2 | jq -r .change)
 harm conflict
 abandon nyc-1 terminal 1
 harm terminal
+printf '[service retry]\nvip = %s\nport = udp/7000\n' "${VIP[retry]}" >"$LAB_DIR/retry.edge"
+begin fra-2 apply "apply $LAB_DIR/retry.edge --yes"
+begin fra-2 apply-again "apply $LAB_DIR/retry.edge --yes --message again"
+begin fra-2 filter 'filter add deny 203.0.113.0/24 --service retry'
+soon prints '*203.0.113.0*' nyc-1 history retry
+begin nyc-1 filter-elsewhere 'filter add deny 203.0.113.0/24 --service retry'
+ok 'another command that changes nothing does not wait' lab_ctl fra-2 service set retry --port udp/7000 --guard 10m
+harm retry
 guard_wait
 lab_app_kill near
 lab_app_kill far
@@ -62,6 +73,8 @@ guard_each is_kept "${HARMLESS[@]}"
 for service in closed deny vip port removal mute-port check last-backend drain; do
 	ok "the clients of $service are served again" soon answers $service
 done
+ok 'a repeated command gets the verdict' says apply-again '*was reverted*exit 1 *'
+ok '... also on another node' says filter-elsewhere '*was reverted*exit 1 *'
 ok 'a guard outlasts its terminal' soon has_limit fra-1 terminal ''
 ok 'a revert that fails is an error' says conflict '*could not be fully reverted*exit 1 *'
 ok '... and a problem on other nodes' soon prints '*revert_failed*' fra-1 --json status

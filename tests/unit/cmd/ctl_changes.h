@@ -153,6 +153,13 @@ void agent_container_drain(struct agent *a, const char *name, const struct agent
 	agent_service_rm(a, name, q);
 }
 
+uint32_t agent_guard_of_command(struct agent *a, uint32_t command_hash)
+{
+	(void)a;
+	(void)command_hash;
+	return 0;
+}
+
 const struct guard_progress *agent_guard_progress(struct agent *a, uint32_t id)
 {
 	(void)a;
