@@ -164,13 +164,13 @@ static void copy_file(const struct node *n, const char *from, const char *to)
 }
 
 /* What the node writes after this call is lost in the next crash(). */
-static void freeze_disk(struct node *n)
+static inline void freeze_disk(struct node *n)
 {
 	copy_file(n, "edge.db", "frozen");
 	copy_file(n, "edge.db-wal", "frozen-wal");
 }
 
-static void crash(struct node *n)
+static inline void crash(struct node *n)
 {
 	current = n;
 	node_stop(n);
@@ -190,7 +190,7 @@ static int await_answer(void)
 	return answer.status;
 }
 
-static void apply(struct model_declared *want, size_t count, bool is_pruning)
+static inline void apply(struct model_declared *want, size_t count, bool is_pruning)
 {
 	const struct agent_apply p = {want, count, .is_pruning = is_pruning};
 	struct agent_changes c;

@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* When a guard ends, and which repeated commands follow it. */
+#include "edge/agent/guard/guard.h"
+#include "tests/unit/agent/mesh_fake.h"
+
+#define GUARD_S 10
+#define COMMAND 77
+
+static struct node *const a = &mesh[0], *const b = &mesh[1];
+
+/* Each second has 100 flows. */
+static void pass_s(int seconds, uint64_t refused)
+{
+	const struct outcome_report r = {
+		"dns", 1, .added = {.flows = 100, .answered = 100 - refused, .refused = refused}};
+
+	while (seconds--) {
+		agent_trend_add(on(a), &a->agent->self, &r);
+		pass_ms(1000);
+		deliver_all();
+	}
+}
+
+static int open_with_traffic(void **state)
+{
+	const struct model_service dns = service("dns", "198.51.100.1", IPPROTO_UDP, 53, 54);
+
+	(void)state;
+	mesh_open(1);
+	agent_service_add(on(a), &dns, &by_root);
+	assert_int_equal(await_answer(), 0);
+	pass_s(16, 0);
+	return 0;
+}
+
+static int close_all(void **state)
+{
+	(void)state;
+	mesh_close();
+	return 0;
+}
+
+static int edit_last_port(const void *port, struct model_service *s, struct err *e)
+{
+	(void)e;
+	s->port[0].ports.hi = *(const uint16_t *)port;
+	return 0;
+}
+
+static const struct guard_progress *set_last_port(uint16_t port, uint32_t guard_s)
+{
+	struct agent_request q = by_root;
+
+	q.guard_s = guard_s;
+	q.command_hash = COMMAND;
+	agent_service_edit(on(a), &(struct agent_service_edit){"dns", edit_last_port, &port}, &q);
+	assert_int_equal(await_answer(), 0);
+	return agent_guard_progress(a->agent, receipt.change_id);
+}
+
+static const struct guard_progress *harm_in_last_step(void)
+{
+	const struct guard_progress *p = set_last_port(55, GUARD_S);
+
+	pass_s(GUARD_S - 2, 0);
+	pass_s(3, 100);
+	assert_int_equal(p->phase, GUARD_WATCHING);
+	return p;
+}
+
+static void test_guard_when_late_harm_lasts_then_reverts_after_its_time(void **state)
+{
+	const struct guard_progress *p = harm_in_last_step();
+
+	(void)state;
+	pass_s(3, 100);
+	assert_int_equal(p->phase, GUARD_REVERTED);
+}
+
+static void test_guard_when_late_harm_ends_then_keeps(void **state)
+{
+	const struct guard_progress *p = harm_in_last_step();
+
+	(void)state;
+	pass_s(1, 100);
+	pass_s(2, 0);
+	assert_int_equal(p->phase, GUARD_KEPT);
+}
+
+static void test_guard_when_traffic_stops_after_late_harm_then_ends(void **state)
+{
+	const struct guard_progress *p = harm_in_last_step();
+
+	(void)state;
+	for (int i = 0; i < 5; i++)
+		pass_ms(1000);
+	assert_int_equal(p->phase, GUARD_KEPT);
+}
+
+/* This mesh delivers no queries. */
+static void test_guard_when_a_node_reports_no_flows_then_a_removal_is_unjudged(void **state)
+{
+	const struct guard_progress *p = set_last_port(53, GUARD_S);
+
+	(void)state;
+	pass_s(GUARD_S + 2, 0);
+	assert_int_equal(p->phase, GUARD_UNJUDGED);
+}
+
+static void test_repeat_when_the_change_is_replaced_or_kept_then_is_new(void **state)
+{
+	(void)state;
+	set_last_port(55, GUARD_S);
+	deliver_all();
+	assert_int_equal(agent_guard_of_command(on(b), COMMAND), receipt.change_id);
+	assert_int_equal(agent_guard_of_command(on(b), COMMAND + 1), 0);
+	set_last_port(56, 0);
+	assert_int_equal(agent_guard_of_command(on(a), COMMAND), 0);
+	set_last_port(57, GUARD_S);
+	pass_s(GUARD_S, 0);
+	assert_int_equal(agent_guard_of_command(on(b), COMMAND), 0);
+}
+
+static void test_repeat_when_the_change_is_a_drain_then_only_its_node_follows(void **state)
+{
+	struct agent_request q = by_root;
+
+	(void)state;
+	q.guard_s = GUARD_S;
+	q.command_hash = COMMAND;
+	agent_drain(on(a), AGENT_DRAIN_NODE, a->agent->cfg.self.name, true, &by_me, &q);
+	assert_int_equal(await_answer(), 0);
+	deliver_all();
+	assert_int_equal(agent_guard_of_command(on(a), COMMAND), receipt.change_id);
+	assert_int_equal(agent_guard_of_command(on(b), COMMAND), 0);
+}
+
+#define CASE(f) cmocka_unit_test_setup_teardown(f, open_with_traffic, close_all)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		CASE(test_guard_when_late_harm_lasts_then_reverts_after_its_time),
+		CASE(test_guard_when_late_harm_ends_then_keeps),
+		CASE(test_guard_when_traffic_stops_after_late_harm_then_ends),
+		CASE(test_guard_when_a_node_reports_no_flows_then_a_removal_is_unjudged),
+		CASE(test_repeat_when_the_change_is_replaced_or_kept_then_is_new),
+		CASE(test_repeat_when_the_change_is_a_drain_then_only_its_node_follows),
+	};
+
+	return cmocka_run_group_tests(tests, setup_net, NULL);
+}
