@@ -105,7 +105,8 @@ struct survey_config {
 	struct survey_query *query; /* borrowed until the callback; zero but for node and message */
 	size_t query_count;
 	uint32_t max_age_ms, timeout_ms;
-	bool is_patient; /* a silent node is asked until the timeout */
+	bool is_patient;      /* a silent node is asked until the timeout */
+	bool awaits_recovery; /* a node that is not alive is asked when it is alive again */
 	void (*cb)(void *arg);
 	void *arg;
 };

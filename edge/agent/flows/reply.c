@@ -14,6 +14,8 @@
 /* After a walk the next one waits so many times its processor time: however often nodes ask, walks take a fifth of a core. */
 #define PAUSE_FACTOR 4
 #define KEEP_LIST_MS 5000 /* after the last query for a list */
+#define CUT_DELAY_MAX_MS                                                                           \
+	5000 /* to a later walk, too few of the flows before a change look recent */
 
 struct census_work {
 	uv_work_t req;
@@ -131,12 +133,14 @@ static void describe_list(const struct agent *a, struct census_list *list)
 /* If this fails, the query's next repetition tries again. */
 static void begin_walk(struct agent *a)
 {
+	bool wants_uses = agent_now_ms(a) < a->flows->census.uses_until_ms;
 	struct census_work *w;
 	struct flow_fill fill;
 
 	if (a->flows->census.running || agent_now_ms(a) < a->flows->census.next_ms)
 		return;
-	if (!flow_fill_read(&a->maps->fds, &fill) && fill.is_moving)
+	if (!flow_fill_read(&a->maps->fds, &fill) &&
+	    (fill.is_moving || (wants_uses && fill.is_young_moving)))
 		return;
 	w = calloc(1, sizeof(*w));
 	if (!w || mapw_get_host(a->maps->mapw, &w->census.host)) {
@@ -150,7 +154,7 @@ static void begin_walk(struct agent *a)
 	w->census.rev_fd = fcntl(a->maps->fds.rev, F_DUPFD_CLOEXEC, 0);
 	w->census.young_fd = fcntl(a->maps->fds.young, F_DUPFD_CLOEXEC, 0);
 	describe_backends(a, &w->census);
-	w->census.uses.is_wanted = w->begun_ms < a->flows->census.uses_until_ms;
+	w->census.uses.is_wanted = wants_uses;
 	if (w->begun_ms < a->flows->census.list_until_ms)
 		describe_list(a, &w->census.list);
 	(void)uv_queue_work(a->uv, &w->req, on_work, on_work_done); /* fails without on_work only */
@@ -259,7 +263,8 @@ static bool count_cut(struct agent *a, const struct flow_message *query, struct 
 	    agent_now_ms(a) - last->begun_ms > query->max_age_ms)
 		return false;
 	*cut = agent_cut_count(a, e, last->census.uses.by_target);
-	cut->is_complete = !last->status && !last->census.uses.is_partial;
+	cut->is_complete = !last->status && !last->census.uses.is_partial &&
+			   last->begun_ms + query->max_age_ms <= agent_now_ms(a) + CUT_DELAY_MAX_MS;
 	return true;
 }
 

@@ -86,7 +86,8 @@ static void ask(struct agent *a, const struct survey *s, size_t i)
 		agent_flows_reply(a, &a->self, &q->message, &reply);
 		take_reply(a, s, q, &reply);
 	} else if (!a->loop || !agent_direct_addr(a, &q->node, &to)) {
-		q->is_over = true;
+		q->is_over = !s->cfg.awaits_recovery;
+		q->due_ms = now_ms + RETRY_MS;
 	} else if (!s->cfg.is_patient &&
 		   q->tries >= (find_silent(&a->flows->surveys, &q->node) ? 1 : TRIES)) {
 		note_silent(&a->flows->surveys, &q->node);

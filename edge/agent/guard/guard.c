@@ -103,8 +103,11 @@ static void on_survey(void *arg)
 /* Any worker may have flows on a removed address, but a node removes only its own backends. False: no memory. */
 static bool ask_for_cut_flows(struct agent *a, struct guard *g, const struct history_entry *e)
 {
-	struct survey_config cfg = {
-		.timeout_ms = SURVEY_MS, .is_patient = true, .cb = on_survey, .arg = g};
+	struct survey_config cfg = {.timeout_ms = SURVEY_MS,
+				    .is_patient = true,
+				    .awaits_recovery = true,
+				    .cb = on_survey,
+				    .arg = g};
 	const struct route_view *v = &a->world->view;
 	bool has_shrunk = false, has_lost_backend = false;
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* When a guard ends, and which repeated commands follow it. */
 #include "edge/agent/guard/guard.h"
+#include "gossip/core/membership/member.h"
 #include "tests/unit/agent/mesh_fake.h"
 
 #define GUARD_S 10
@@ -107,6 +108,25 @@ static void test_guard_when_a_node_reports_no_flows_then_a_removal_is_unjudged(v
 	assert_int_equal(p->phase, GUARD_UNJUDGED);
 }
 
+static void set_state_of_peers(enum gossip_state state)
+{
+	EACH_NODE (n)
+		if (n != a)
+			member_get(a->core, &n->agent->self)->state = state;
+}
+
+static void test_guard_when_a_suspect_node_recovers_then_asks_for_its_flows(void **state)
+{
+	(void)state;
+	set_last_port(53, GUARD_S);
+	set_state_of_peers(GOSSIP_SUSPECT);
+	pass_ms(1000);
+	set_state_of_peers(GOSSIP_ALIVE);
+	direct.count = 0;
+	pass_ms(1000);
+	assert_int_equal(direct.count, NODES - 1);
+}
+
 static void test_repeat_when_the_change_is_replaced_or_kept_then_is_new(void **state)
 {
 	(void)state;
@@ -144,6 +164,7 @@ int main(void)
 		CASE(test_guard_when_late_harm_ends_then_keeps),
 		CASE(test_guard_when_traffic_stops_after_late_harm_then_ends),
 		CASE(test_guard_when_a_node_reports_no_flows_then_a_removal_is_unjudged),
+		CASE(test_guard_when_a_suspect_node_recovers_then_asks_for_its_flows),
 		CASE(test_repeat_when_the_change_is_replaced_or_kept_then_is_new),
 		CASE(test_repeat_when_the_change_is_a_drain_then_only_its_node_follows),
 	};
