@@ -341,6 +341,7 @@ fault("refused", "", mistakes.refused(), needs=f"protect=on old=none {ALONE}")
 fault("guard-keeps", "", script=mistakes.guarded_tuning, needs=f"old=none {ALONE}")
 GUARDED = dict(needs=f"old=none rate!=rare {ALONE}", extra_s=mistakes.BASELINE_S)
 fault("guard-reverts", "", script=mistakes.guarded_mistake, **GUARDED)
+fault("guard-restores", "", script=mistakes.guarded_removal, **GUARDED)
 
 # ---- Calm runs
 

@@ -75,13 +75,26 @@ def refused(backend):
     yield
 
 
-def guarded_mistake(services, _):
-    (service,) = services
+def _must_revert(service, *mistake):
     time.sleep(BASELINE_S)
     began = time.monotonic()
     service.outages.append([began, began + 10])
-    mistake = service.random.choice(_closings(service))
     _must_fail(service, "reverted", *mistake, "--force", *GUARD)
+
+
+def guarded_mistake(services, _):
+    (service,) = services
+    _must_revert(service, *service.random.choice(_closings(service)))
+
+
+def guarded_removal(services, _):
+    (service,) = services
+    _must_revert(service, "service", "rm", service.name)
+    # The relay ends the connections of a removed service, and so does a host that
+    # gets its port back.
+    if service.has("place=proxy") or service.has("vip=shared"):
+        for backend in service.backends.values():
+            backend.ending.append(service.outages[-1])
 
 
 def guarded_tuning(services, _):

@@ -9,10 +9,7 @@
 
 static bool has_vip(const struct model_service *s, const struct ip_addr *vip)
 {
-	for (size_t i = 0; i < s->vip_count; i++)
-		if (ip_equal(&s->vip[i], vip))
-			return true;
-	return false;
+	return ip_is_among(vip, s->vip, s->vip_count);
 }
 
 static bool has_range(const struct model_service *s, const struct model_port *p)
