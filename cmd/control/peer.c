@@ -120,7 +120,12 @@ void ctl_ask_refuse(struct ctl_ask *ask, int err, const char *text)
 	ctl_ask_end(ask);
 }
 
-/* A retry may have another author, message or duration. */
+static int compare_texts(const void *a, const void *b)
+{
+	return strcmp(a, b);
+}
+
+/* A retry may have another author, message, duration or order of policies. */
 static uint32_t hash_command(const char *method, const struct ctl_args *a)
 {
 	struct ctl_args essential = *a;
@@ -130,6 +135,8 @@ static uint32_t hash_command(const char *method, const struct ctl_args *a)
 	essential.has &= ~CTL_CHANGE;
 	if (!strcmp(method, "publish")) /* edgectl describes a backend differently once it exists */
 		essential.has &= ~CTL_BIT(items);
+	qsort(essential.policy.text, essential.policy.count, sizeof(essential.policy.text[0]),
+	      compare_texts);
 	ctl_args_pack(&essential, &packed);
 	hash = hash32(method, strlen(method)) ^ hash32(packed.data, packed.size);
 	msgpack_sbuffer_destroy(&packed);

@@ -151,6 +151,8 @@ static int start(struct ctl_ask *ask, const struct ctl_args *a, struct err *e)
 
 	q.cb = on_agent;
 	q.arg = ask;
+	if (q.guard_s && agent_guard_admit(ctl_ask_config(ask)->agent, q.command_hash, e))
+		return e->code;
 	/* A repeated command gets the id of its first run. apply and publish still run, because their items may be new to this node. */
 	if (q.guard_s)
 		ask->receipt.change_id =

@@ -57,6 +57,8 @@ const struct history_entry *history_backends_of(const struct history *h,
 						const struct history_entry *e);
 /* If `e` is an undo that another node has yet to complete, returns the entry with that node's backends. */
 const struct history_entry *history_awaited(const struct history *h, const struct history_entry *e);
+/* Has a later entry set a field that `e` has set, or removed its object? This also takes O(items of e). */
+bool history_is_overwritten(const struct history *h, const struct history_entry *e);
 /* The newest write of the object of `like`, and of this field unless it is NULL. `owner` matters only for a backend. */
 const struct history_item *history_last_write(const struct history *h,
 					      const struct history_item *like, const char *field,

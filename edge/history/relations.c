@@ -97,3 +97,25 @@ const struct history_item *history_last_write(const struct history *h,
 	*ret_entry = NULL;
 	return history_write_before(h, ret_entry, like, field, owner);
 }
+
+static bool overwrites(const struct history_item *later, const struct history_item *item)
+{
+	struct model_diff d;
+
+	if (later->role != HISTORY_WRITE || !history_is_same_object(later, item))
+		return false;
+	for (history_item_diff(item, &d); model_diff_next(&d);)
+		if (history_item_sets(later, d.name))
+			return true;
+	return !later->is.len;
+}
+
+bool history_is_overwritten(const struct history *h, const struct history_entry *e)
+{
+	for (const struct history_entry *x = history_next(h, NULL); x != e; x = history_next(h, x))
+		for (size_t i = 0; x->type <= HISTORY_REVERT && i < x->count; i++)
+			for (size_t k = 0; k < e->count; k++)
+				if (overwrites(&x->item[i], &e->item[k]))
+					return true;
+	return false;
+}

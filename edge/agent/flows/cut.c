@@ -12,7 +12,7 @@ static bool has_vip(const struct model_service *s, const struct ip_addr *vip)
 	return ip_is_among(vip, s->vip, s->vip_count);
 }
 
-static bool has_range(const struct model_service *s, const struct model_port *p)
+static int ports_within(const struct model_service *s, const struct model_port *p)
 {
 	int count = 0;
 
@@ -20,7 +20,7 @@ static bool has_range(const struct model_service *s, const struct model_port *p)
 		if (q->l4_proto == p->l4_proto)
 			count += MAX(0, 1 + MIN(p->ports.hi, q->ports.hi) -
 						MAX(p->ports.lo, q->ports.lo));
-	return count > p->ports.hi - p->ports.lo;
+	return count;
 }
 
 bool agent_service_shrinks(const struct model_service *was, const struct model_service *is)
@@ -31,9 +31,29 @@ bool agent_service_shrinks(const struct model_service *was, const struct model_s
 		is_lost |= !model_service_uses_edge(is, was->edge[i]);
 	for (size_t i = 0; i < was->vip_count; i++)
 		is_lost |= !has_vip(is, &was->vip[i]);
-	for (size_t i = 0; i < was->port_count; i++)
-		is_lost |= !has_range(is, &was->port[i]);
+	for (const struct model_port *p = was->port; p < was->port + was->port_count; p++)
+		is_lost |= ports_within(is, p) <= p->ports.hi - p->ports.lo;
 	return is_lost;
+}
+
+struct model_service agent_service_heir(const struct history_entry *e,
+					const struct model_service *was)
+{
+	for (const struct history_item *item = e->item; item < e->item + e->count; item++) {
+		bool has_address = false, has_port = false;
+		struct model_service added;
+
+		if (item->kind != MODEL_KIND_SERVICE || item->was.len ||
+		    model_service_decode(item->is.data, item->is.len, &added))
+			continue;
+		for (size_t i = 0; i < was->vip_count; i++)
+			has_address |= has_vip(&added, &was->vip[i]);
+		for (size_t i = 0; i < was->port_count; i++)
+			has_port |= ports_within(&added, &was->port[i]) > 0;
+		if (has_address && has_port)
+			return added;
+	}
+	return (struct model_service){0};
 }
 
 static bool offers(const struct route_view *v, const struct model_service *s,
@@ -52,21 +72,27 @@ static bool offers(const struct route_view *v, const struct model_service *s,
 	return has_vip(s, &t->vip);
 }
 
-static void count_service(const struct route_view *v, const struct history_item *item,
-			  const struct census_use *uses, struct flow_cut *worst)
+static void count_service(const struct route_view *v, const struct history_entry *e,
+			  const struct history_item *item, const struct census_use *uses,
+			  struct flow_cut *worst)
 {
-	struct model_service was, is = {0};
+	struct model_service was, heir, is = {0};
 	uint32_t ongoing = 0, finished = 0;
 
 	(void)model_service_decode(item->is.data, item->is.len, &is); /* empty if it is removed */
 	if (model_service_decode(item->was.data, item->was.len, &was) ||
 	    !agent_service_shrinks(&was, &is))
 		return;
+	heir = agent_service_heir(e, &was);
 	for (const struct census_use *u = uses; u; u = u->hh.next) {
-		if (offers(v, &was, &u->target) && !offers(v, &is, &u->target)) {
-			ongoing += u->ongoing;
+		if (!offers(v, &was, &u->target) || offers(v, &is, &u->target) ||
+		    offers(v, &heir, &u->target))
+			continue;
+		ongoing += u->ongoing;
+		if (was.hash == DP_HASH_PACKET) /* a stream then looks like a single request */
+			ongoing += u->finished;
+		else
 			finished += u->finished;
-		}
 	}
 	if (!ongoing && !finished)
 		return;
@@ -75,7 +101,21 @@ static void count_service(const struct route_view *v, const struct history_item 
 	worst->finished = finished;
 }
 
-static uint32_t count_reset(const struct history_item *item, const struct census_use *uses)
+/* The connections survive if the change gives their application to the service's heir. */
+static bool is_added_again(const struct history_entry *e, const struct model_backend *was)
+{
+	struct model_backend b;
+
+	for (const struct history_item *item = e->item; item < e->item + e->count; item++)
+		if (item->kind == MODEL_KIND_BACKEND && !item->was.len &&
+		    !model_backend_decode(item->is.data, item->is.len, &b) && b.port == was->port &&
+		    ip_equal(&b.addr, &was->addr))
+			return !was->proxy[0];
+	return false;
+}
+
+static uint32_t count_reset(const struct history_entry *e, const struct history_item *item,
+			    const struct census_use *uses)
 {
 	struct model_backend was;
 	uint32_t count = 0;
@@ -85,7 +125,7 @@ static uint32_t count_reset(const struct history_item *item, const struct census
 	for (const struct census_use *u = uses; u; u = u->hh.next)
 		if (u->target.token == was.token)
 			count += u->connections;
-	return count;
+	return count && !is_added_again(e, &was) ? count : 0;
 }
 
 struct flow_cut agent_cut_count(const struct agent *a, const struct history_entry *e,
@@ -96,9 +136,9 @@ struct flow_cut agent_cut_count(const struct agent *a, const struct history_entr
 	for (const struct history_item *item = e->item; item < e->item + e->count; item++) {
 		if (item->kind == MODEL_KIND_SERVICE &&
 		    !verdict_guard_is_used(cut.ongoing, cut.finished))
-			count_service(&a->world->view, item, uses, &cut);
+			count_service(&a->world->view, e, item, uses, &cut);
 		if (item->kind == MODEL_KIND_BACKEND && !node_id_cmp(&e->writer, &a->self))
-			cut.reset += count_reset(item, uses);
+			cut.reset += count_reset(e, item, uses);
 	}
 	return cut;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/agent/guard/guard.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -16,6 +17,7 @@
 #define STEPS_MIN (GUARD_ONSET_STEPS + GUARD_STREAK_STEPS - 1)
 #define MAJORITY_WAIT_MS 5000 /* for a brief suspicion to end */
 #define SURVEY_MS 10000	      /* enough for a walk through the largest flow table */
+#define REST_MS 15000	      /* after a revert, until the clients and their flows are back */
 #define FAILURE_SHOWN_MS 600000
 #define REVERT_FAILED "the revert failed" /* begins the message in the history */
 
@@ -90,6 +92,9 @@ static bool add_watches(struct guard *g, const struct history_entry *e, struct w
 		}
 	}
 	free(of);
+	for (struct watch *w = g->watches; w; w = w->next)
+		if (w->has_shrunk)
+			watch_heir(w, c->agent, e);
 	return has_memory;
 }
 
@@ -174,6 +179,8 @@ static void end(struct agent *a, struct guard *g, enum guard_phase phase, const 
 	g->progress.phase = phase;
 	snprintf(g->progress.reason, sizeof(g->progress.reason), "%s", reason);
 	g->ended_ms = agent_now_ms(a);
+	for (const struct watch *w = g->watches; w && phase == GUARD_REVERTED; w = w->next)
+		watch_restore_baseline(w, a);
 	watch_free(g->watches);
 	g->watches = NULL;
 }
@@ -275,7 +282,7 @@ static void keep(struct agent *a, struct guard *g)
 	if (g->progress.reset)
 		snprintf(reason, sizeof(reason),
 			 "it has reset %llu established connection%s, which a revert cannot "
-			 "restore; drain a backend before you remove it",
+			 "restore; drain a backend with --wait before you remove it",
 			 (unsigned long long)g->progress.reset, g->progress.reset == 1 ? "" : "s");
 	else if (g->is_uncounted)
 		snprintf(reason, sizeof(reason),
@@ -310,6 +317,10 @@ static bool step(struct agent *a, struct guard *g, const struct problem_list *pr
 		is_harmed = watch_step(w, &c, seconds, why);
 		verdict_guard_add(&sum, &w->whole.after, 1);
 	}
+	if (is_harmed && g->progress.reset)
+		snprintf(why + strlen(why), HISTORY_MESSAGE_MAX - strlen(why),
+			 "; established connections reset: %llu",
+			 (unsigned long long)g->progress.reset);
 	free(c.edges.edge);
 	g->stepped_ms = agent_now_ms(a);
 	g->progress.flows = (uint64_t)sum.n[GUARD_FLOWS];
@@ -330,13 +341,46 @@ static bool is_in_doubt(const struct guard *g)
 	return false;
 }
 
+/* On another node, the same command may mean other backends, drains or leases. */
+static bool is_same_command(const struct agent *a, const struct history_entry *e,
+			    uint32_t command_hash)
+{
+	if (!command_hash || e->command_hash != command_hash)
+		return false;
+	for (size_t i = 0; i < e->count; i++)
+		if (e->item[i].kind != MODEL_KIND_SERVICE && e->item[i].kind != MODEL_KIND_FILTER)
+			return !node_id_cmp(&e->writer, &a->self);
+	return true;
+}
+
+static const struct history_entry *recent_revert(const struct agent *a, uint32_t command_hash)
+{
+	HISTORY_EACH (e, &a->ops->history) {
+		const struct history_entry *guarded;
+
+		if (e->type != HISTORY_REVERT || !e->heard_ms ||
+		    agent_now_ms(a) >= e->heard_ms + REST_MS)
+			continue;
+		guarded = history_find(&a->ops->history, e->refers);
+		if (guarded && is_same_command(a, guarded, command_hash))
+			return e;
+	}
+	return NULL;
+}
+
 static void judge(struct agent *a, struct guard *g, const struct problem_list *problems)
 {
 	const struct takeover_facts f = count_nodes(a, g);
 	uint64_t now_ms = agent_now_ms(a);
+	const struct history_entry *revert =
+		recent_revert(a, history_find(&a->ops->history, g->id)->command_hash);
 	char why[HISTORY_MESSAGE_MAX];
 
-	if (now_ms + HALF_TICK_MS >= g->stepped_ms + g->step_ms && step(a, g, problems, why))
+	/* An earlier run of the command has been reverted, so this one is no longer whole. */
+	if (revert)
+		memcpy(why, revert->message, sizeof(why));
+	if (revert ||
+	    (now_ms + HALF_TICK_MS >= g->stepped_ms + g->step_ms && step(a, g, problems, why)))
 		conclude(a, g, GUARD_REVERTED, why);
 	else if (g->query || is_in_doubt(g))
 		return;
@@ -417,13 +461,13 @@ const struct guard_progress *agent_guard_progress(struct agent *a, uint32_t id)
 	return g ? &g->progress : NULL;
 }
 
-/* An operator or another guard has changed one of the objects after this place in the history. */
-static bool is_taken_over(const struct history *h, const struct guard *g, uint64_t order)
+/* An operator or another guard has changed one of the objects since the guard ended. */
+static bool is_taken_over(const struct history *h, const struct guard *g)
 {
 	const struct history_entry *guarded = history_find(h, g->id);
 
 	for (const struct history_entry *e = history_next(h, NULL);
-	     guarded && e && e->head.order > order; e = history_next(h, e))
+	     guarded && e && e->head.order > g->ended_order; e = history_next(h, e))
 		for (size_t i = 0; e->type <= HISTORY_REVERT && i < e->count; i++)
 			for (size_t k = 0; k < guarded->count; k++)
 				if (history_is_same_object(&e->item[i], &guarded->item[k]))
@@ -431,13 +475,19 @@ static bool is_taken_over(const struct history *h, const struct guard *g, uint64
 	return false;
 }
 
-/* On another node, the same command may mean other backends, drains or leases. */
-static bool is_tied_to_other_node(const struct agent *a, const struct history_entry *e)
+int agent_guard_admit(struct agent *a, uint32_t command_hash, struct err *e)
 {
-	for (size_t i = 0; i < e->count; i++)
-		if (e->item[i].kind != MODEL_KIND_SERVICE && e->item[i].kind != MODEL_KIND_FILTER)
-			return node_id_cmp(&e->writer, &a->self);
-	return false;
+	const struct history_entry *revert;
+
+	agent_pump(a);
+	revert = recent_revert(a, command_hash);
+	if (!revert)
+		return 0;
+	return err_set(e, -EAGAIN,
+		       "this command was reverted as change %08x, and can be repeated in %d s: %s",
+		       revert->refers,
+		       (int)((revert->heard_ms + REST_MS - agent_now_ms(a) + 999) / 1000),
+		       revert->message);
 }
 
 uint32_t agent_guard_of_command(struct agent *a, uint32_t command_hash)
@@ -450,8 +500,7 @@ uint32_t agent_guard_of_command(struct agent *a, uint32_t command_hash)
 			continue;
 		const struct history_entry *e = history_find(h, g->id);
 
-		if (e->command_hash == command_hash && !is_tied_to_other_node(a, e) &&
-		    !is_taken_over(h, g, e->head.order))
+		if (is_same_command(a, e, command_hash) && !history_is_overwritten(h, e))
 			return g->id;
 	}
 	return 0;
@@ -465,7 +514,7 @@ void agent_guard_problems(const struct agent *a, struct problem_list *l)
 	for (const struct guard *g = a->guards->by_id; g; g = g->hh.next) {
 		if (g->progress.phase != GUARD_NOT_REVERTED || !g->ended_order ||
 		    agent_now_ms(a) - g->ended_ms > FAILURE_SHOWN_MS ||
-		    is_taken_over(&a->ops->history, g, g->ended_order))
+		    is_taken_over(&a->ops->history, g))
 			continue;
 		snprintf(id, sizeof(id), "%08x", g->id);
 		problem_add(l, PROBLEM_REVERT_FAILED, PROBLEM_OF(.item = id),

@@ -25,6 +25,8 @@ struct guard_progress {
 };
 /* NULL: the history has no such guarded change. */
 const struct guard_progress *agent_guard_progress(struct agent *a, uint32_t id);
+/* -EAGAIN: a guard has just reverted this command, so the traffic is no baseline for it yet. */
+int agent_guard_admit(struct agent *a, uint32_t command_hash, struct err *e);
 /* The change that this command has made, if it is still guarded and in effect. Otherwise 0. */
 uint32_t agent_guard_of_command(struct agent *a, uint32_t command_hash);
 

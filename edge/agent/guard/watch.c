@@ -198,6 +198,50 @@ void watch_item(struct watch *w, const struct history_item *item)
 	}
 }
 
+static struct guard_counts total_of(const struct trend *t)
+{
+	struct guard_counts sum = {0};
+
+	for (size_t i = 0; t && i < t->region_count; i++)
+		verdict_guard_add(&sum, &t->region[i].total, 1);
+	return sum;
+}
+
+void watch_heir(struct watch *w, const struct agent *a, const struct history_entry *e)
+{
+	const struct model_service heir = agent_service_heir(e, &w->was);
+
+	memcpy(w->heir, heir.name, sizeof(w->heir));
+	w->heir_total = total_of(agent_trend(a, w->heir));
+	note_limit(&w->facts, w->heir[0], 0); /* all its limits and filters are new */
+}
+
+/* The heir has no past of its own, so its traffic counts as that of the watched service. */
+static void step_heir(struct watch *w, struct watch_context *c, struct guard_counts *step)
+{
+	const struct model_service *heir = agent_service_find(c->agent, w->heir);
+
+	if (!heir)
+		return;
+	const struct guard_state state = state_of(c, heir);
+
+	if (state.announced < MIN(state.vips, w->facts.before.announced))
+		w->facts.now = state;
+	verdict_guard_add(step, &w->heir_total, -1);
+	w->heir_total = total_of(agent_trend(c->agent, w->heir));
+	verdict_guard_add(step, &w->heir_total, 1);
+}
+
+void watch_restore_baseline(const struct watch *w, struct agent *a)
+{
+	struct trend *t = agent_trend(a, w->was.name);
+
+	for (size_t i = 0; t && i < MIN(w->region_count, t->region_count); i++) {
+		t->region[i].fading = w->region[i].record.before;
+		t->region[i].reported_ms = agent_now_ms(a);
+	}
+}
+
 static void describe(const struct watch *w, const char *region, struct guard_verdict v,
 		     char why[HISTORY_MESSAGE_MAX])
 {
@@ -222,6 +266,8 @@ bool watch_step(struct watch *w, struct watch_context *c, double seconds,
 		    problem_bit(w, &c->problems->entry[i]) & ~w->old_problems)
 			problem = c->problems->entry[i].text;
 	w->facts.now = state_of(c, s);
+	if (w->heir[0])
+		step_heir(w, c, &whole);
 	follow_regions(w, t);
 	for (size_t i = 0; t && i < w->region_count; i++) {
 		struct guard_counts step = t->region[i].total;

@@ -11,6 +11,8 @@ struct watch {
 	struct model_service was;
 	bool has_shrunk;	   /* the change has removed an address or a port */
 	unsigned int old_problems; /* a bit for each harmful problem that it had already */
+	char heir[MODEL_NAME_MAX]; /* see agent_service_heir() */
+	struct guard_counts heir_total;
 	struct guard_facts facts;
 	struct guard_record whole;
 	struct watch_region {
@@ -42,5 +44,9 @@ void watch_item(struct watch *w, const struct history_item *item);
 /* True: the service is harmed, and `why` has the figures. */
 bool watch_step(struct watch *w, struct watch_context *c, double seconds,
 		char why[HISTORY_MESSAGE_MAX]);
+/* Also watches the service that takes over what this one has lost. */
+void watch_heir(struct watch *w, const struct agent *a, const struct history_entry *e);
+/* Keeps the traffic under a reverted change out of the next guard's baseline. */
+void watch_restore_baseline(const struct watch *w, struct agent *a);
 
 #endif

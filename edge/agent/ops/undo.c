@@ -34,6 +34,8 @@ static void refuse(struct undo *u, const struct history_item *i, const char *fie
 	if (history_last_write(u->history, i, field, &u->entry->writer, &later) &&
 	    later->head.order > u->entry->head.order)
 		snprintf(advice, sizeof(advice), "; see change %08x", later->head.id);
+	if (u->skips_conflicts && advice[0] && later->type == HISTORY_REVERT)
+		return; /* another guard has already taken the value back */
 	err_set(&u->conflict, -EBUSY, "a later change conflicts: %.70s %s%s",
 		history_subject_of(i).name, what, advice);
 	if (!u->skips_conflicts)

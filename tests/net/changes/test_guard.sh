@@ -43,15 +43,33 @@ abandon() { # NODE SERVICE PPS: starts a guarded change, and kills its edgectl
 STAGED=('terminal||' 'conflict||' 'retry||')
 harm() { lab_ctl fra-2 backend drain "$1" $APP --force >/dev/null 2>&1; } # SERVICE
 
+hand_over() { # SERVICE [LINE...]: writes a file that moves udp/7000 to a new service
+	printf '%s\n' "[service $1]" "vip = ${VIP[$1]}" 'port = tcp/7000' \
+		"[service $1-new]" "vip = ${VIP[$1]}" 'port = udp/7000' "${@:2}" >"$LAB_DIR/$1.edge"
+}
+
 guard_lab
+HARMLESS+=("moved|udp|no harm|apply $LAB_DIR/@.edge --yes")
+HARMS+=(
+	"moved-to-none||usable backend|apply $LAB_DIR/@.edge --yes"
+	"moved-to-limit|udp|dropped|apply $LAB_DIR/@.edge --yes"
+	'per-packet||removed addresses|service rm @ --force'
+)
 guard_each guard_add_row "${HARMS[@]}" "$REMOTE" "${HARMLESS[@]}" "${STAGED[@]}"
+hand_over moved "[backend moved-new $APP]"
+hand_over moved-to-none
+hand_over moved-to-limit 'pps = 1' "[backend moved-to-limit-new $APP]"
+lab_ctl fra-2 service set per-packet --rm-port tcp/7000 hash=packet >/dev/null
+NEAR+=("${VIP['per-packet']},7000,stream,5,1")
 guard_app second fra-1 serve
 guard_traffic pps
 lab_ctl fra-1 backend add reset 10.1.1.2 >/dev/null
 soon passing fra-2 $((${#VIP[@]} + 1))
 WRITER=nyc-1 guard_each guard_start_row "$REMOTE"
 GUARD=8s guard_each guard_start_row "${HARMLESS[@]}"
-guard_each guard_start_row "${HARMS[@]}"
+# One control socket has no room for all these clients.
+WRITER=fra-1 guard_each guard_start_row "${HARMS[@]:0:9}"
+guard_each guard_start_row "${HARMS[@]:9}"
 begin fra-2 conflict 'service set @ pps=1 hop_pps=77'
 LATER=$(lab_ctl fra-2 --json service set conflict pps=2 | jq -r .change)
 harm conflict

@@ -155,6 +155,72 @@ static void test_repeat_when_the_change_is_a_drain_then_only_its_node_follows(vo
 	assert_int_equal(agent_guard_of_command(on(b), COMMAND), 0);
 }
 
+static int edit_limit(const void *pps, struct model_service *s, struct err *e)
+{
+	(void)e;
+	s->policy.pps = *(const uint32_t *)pps;
+	return 0;
+}
+
+static const struct guard_progress *set_limit(uint32_t pps, uint32_t guard_s)
+{
+	struct agent_request q = by_root;
+
+	q.guard_s = guard_s;
+	agent_service_edit(on(a), &(struct agent_service_edit){"dns", edit_limit, &pps}, &q);
+	assert_int_equal(await_answer(), 0);
+	return agent_guard_progress(a->agent, receipt.change_id);
+}
+
+static void harm_until_the_end(const struct guard_progress *p)
+{
+	for (int i = 0; i < 2 * GUARD_S && p->phase == GUARD_WATCHING; i++)
+		pass_s(1, 100);
+	assert_int_equal(p->phase, GUARD_REVERTED);
+}
+
+static void test_repeat_when_another_field_has_changed_then_follows(void **state)
+{
+	uint32_t id;
+
+	(void)state;
+	set_last_port(55, GUARD_S);
+	id = receipt.change_id;
+	set_limit(9000, 0);
+	assert_int_equal(agent_guard_of_command(on(a), COMMAND), id);
+}
+
+static void test_repeat_when_just_reverted_then_is_refused_for_15_s(void **state)
+{
+	(void)state;
+	harm_until_the_end(set_last_port(55, GUARD_S));
+	pass_s(13, 0);
+	assert_int_equal(agent_guard_admit(on(b), COMMAND, NULL), -EAGAIN);
+	assert_int_equal(agent_guard_admit(on(b), COMMAND + 1, NULL), 0);
+	pass_s(3, 0);
+	assert_int_equal(agent_guard_admit(on(b), COMMAND, NULL), 0);
+}
+
+static void test_repeat_when_its_first_run_is_reverted_then_is_reverted_too(void **state)
+{
+	const struct guard_progress *first = set_last_port(55, GUARD_S), *second;
+
+	(void)state;
+	pass_s(5, 100);
+	set_last_port(56, 0);
+	second = set_last_port(55, GUARD_S);
+	harm_until_the_end(first);
+	pass_s(1, 0);
+	assert_int_equal(second->phase, GUARD_REVERTED);
+}
+
+static void test_guard_when_harmful_changes_follow_each_other_then_reverts_all(void **state)
+{
+	(void)state;
+	for (uint32_t pps = 1; pps <= 8; pps++)
+		harm_until_the_end(set_limit(pps, GUARD_S));
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, open_with_traffic, close_all)
 
 int main(void)
@@ -166,6 +232,10 @@ int main(void)
 		CASE(test_guard_when_a_node_reports_no_flows_then_a_removal_is_unjudged),
 		CASE(test_guard_when_a_suspect_node_recovers_then_asks_for_its_flows),
 		CASE(test_repeat_when_the_change_is_replaced_or_kept_then_is_new),
+		CASE(test_repeat_when_another_field_has_changed_then_follows),
+		CASE(test_repeat_when_just_reverted_then_is_refused_for_15_s),
+		CASE(test_repeat_when_its_first_run_is_reverted_then_is_reverted_too),
+		CASE(test_guard_when_harmful_changes_follow_each_other_then_reverts_all),
 		CASE(test_repeat_when_the_change_is_a_drain_then_only_its_node_follows),
 	};
 

@@ -153,6 +153,14 @@ void agent_container_drain(struct agent *a, const char *name, const struct agent
 	agent_service_rm(a, name, q);
 }
 
+int agent_guard_admit(struct agent *a, uint32_t command_hash, struct err *e)
+{
+	(void)a;
+	(void)command_hash;
+	(void)e;
+	return 0;
+}
+
 uint32_t agent_guard_of_command(struct agent *a, uint32_t command_hash)
 {
 	(void)a;
