@@ -217,8 +217,13 @@ static void test_repeat_when_its_first_run_is_reverted_then_is_reverted_too(void
 static void test_guard_when_harmful_changes_follow_each_other_then_reverts_all(void **state)
 {
 	(void)state;
-	for (uint32_t pps = 1; pps <= 8; pps++)
-		harm_until_the_end(set_limit(pps, GUARD_S));
+	for (uint32_t pps = 1; pps <= 8; pps++) {
+		const struct guard_progress *p = set_limit(pps, GUARD_S);
+
+		harm_until_the_end(p);
+		if (!strstr(p->reason, "from 0 % to 100 %"))
+			fail_msg("change %u: %s", pps, p->reason);
+	}
 }
 
 #define CASE(f) cmocka_unit_test_setup_teardown(f, open_with_traffic, close_all)
