@@ -13,7 +13,7 @@ from pathlib import Path
 from statistics import mean, median
 
 BACKENDS = int(os.environ.get("BACKENDS", 20000))
-EVENTS = int(os.environ.get("EVENTS", 80))
+EVENTS = int(os.environ.get("EVENTS", 200))
 SERVICES = 1000
 SLOTS = 2048  # as in changes.sh
 HISTORY_ENTRIES = 1000  # of each topic
@@ -193,8 +193,8 @@ def main(lab, *programs):
         list(pool.map(fill, meshes))
     print("| Milliseconds | The release | This tree | Ratio |\n|---|---|---|---|")
     compare(meshes, "`backend add`", backend_add, EVENTS, 0.15)
-    compare(meshes, "`service set`", service_set, 5, 0.5)
-    compare(meshes, "`apply` changes 1,000 services", apply_services, 3, 1)
+    compare(meshes, "`service set`", service_set, 10, 0.5)
+    compare(meshes, "`apply` changes 1,000 services", apply_services, 10, 1)
     compare(meshes, "`apply` adds 1,000 backends", apply_backends, 3, 1)
 
 

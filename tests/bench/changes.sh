@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Compares the cost of a change with that in the last release, or in RELEASE. This script starts a mesh of each, and changes.py
-# measures them. BACKENDS (20000, at most 48000) is the size of each mesh, and EVENTS (80) the number of backends that are added one by one.
+# measures them. BACKENDS (20000, at most 48000) is the size of each mesh, and EVENTS (200) the number of backends that are added one by one.
 # shellcheck source=tests/bench/lab.sh
 . tests/bench/lab.sh
 # shellcheck source=tests/net/release.sh
