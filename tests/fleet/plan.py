@@ -24,6 +24,7 @@ VALUES = [(name, value) for name in CHOICES for value in CHOICES[name].needs]
 BIT = {value: 1 << i for i, value in enumerate(VALUES)}
 VALUE = {bit: value for value, bit in BIT.items()}
 DOMAIN = {name: sum(BIT[name, v] for v in CHOICES[name].needs) for name in CHOICES}
+DOMAIN_AT = [DOMAIN[name] for name, _ in VALUES]  # by the position of a bit
 ALL = sum(VALUE)
 PAIRED = ALL & ~DOMAIN["variant"]
 LAYOUT = sum(DOMAIN[name] for name in of_kind("layout"))
@@ -31,9 +32,9 @@ MESH_WIDE = sum(BIT["fault", group] for group in GROUPS)
 
 
 def bits(mask):
-    while mask:
-        yield mask & -mask
-        mask &= mask - 1
+    while bit := mask & -mask:
+        yield bit
+        mask ^= bit
 
 
 @functools.cache
@@ -76,9 +77,10 @@ def without(possible, excluded):
     """Remove values, and those that then lack a partner. 0 means a contradiction."""
     while removed := possible & excluded:
         possible &= ~removed
-        for domain in DOMAIN.values():
-            if domain & removed:
-                excluded |= _conflicts_of_all(possible & domain)
+        while removed:
+            domain = DOMAIN_AT[removed.bit_length() - 1]
+            excluded |= _conflicts_of_all(possible & domain)
+            removed &= ~domain
     return possible
 
 
@@ -100,7 +102,8 @@ def parse(text):
     if not possible:
         raise ValueError(f"the values of {text} contradict each other")
     for bit in VALUE:
-        possible = fix(possible, bit) or possible
+        if possible & bit:
+            possible = fix(possible, bit) or possible
     return dict(map(VALUE.get, bits(possible)), draw=draw)
 
 
