@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # tests/net/release.sh adds these rules to a release's Makefile. Without optimisation, the compiler spends half of its time on
 # headers. Most files in the folder of each header below include that header, so it is precompiled for the whole folder.
-PRECOMPILED := edge/agent/agent.h cmd/control/internal.h edge/forwarder/forwarder.h
+PRECOMPILED := edge/agent/agent.h cmd/control/internal.h edge/forwarder/forwarder.h gossip/core/core.h \
+               edge/health/internal.h edge/model/fields.h cmd/edgectl/edgectl.h
 
-objects_beside = $(filter $(OUT)/$(dir $(1))%,$(LIB_OBJ))
+objects_beside = $(filter $(OUT)/$(dir $(1))%,$(LIB_OBJ) $(CTL_OBJ))
 define use_precompiled
 $(call objects_beside,$(1)): private ALL_CFLAGS += -include $(OUT)/precompiled/$(1)
 $(call objects_beside,$(1)): | $(OUT)/precompiled/$(1).gch

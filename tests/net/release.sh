@@ -34,7 +34,7 @@ for_each_release() {
 	exit $status
 }
 
-# Runs in a subshell, which holds the lock. It compiles without optimisation, to save time.
+# Runs in a subshell, which holds the lock. To save time, it neither optimises programs nor compresses packages.
 release_make() ( # TARGET...
 	tree=build/release-$RELEASE
 	mkdir -p build && exec 8>"$tree.lock" && flock 8 || exit
@@ -43,7 +43,7 @@ release_make() ( # TARGET...
 	if [ ! -d "$tree" ]; then
 		rm -rf "$tree.new" && mkdir "$tree.new" && git archive "$RELEASE" | tar -x -C "$tree.new" && mv "$tree.new" "$tree" || exit
 	fi
-	env -u MAKEFLAGS -u MAKELEVEL DEBFULLNAME=Test DEBEMAIL=test@example.com SOURCE_DATE_EPOCH=1700000000 \
+	env -u MAKEFLAGS -u MAKELEVEL DEBFULLNAME=Test DEBEMAIL=test@example.com SOURCE_DATE_EPOCH=1700000000 DPKG_DEB_COMPRESSOR_TYPE=none \
 		make -C "$tree" -f Makefile -f "$PWD/tests/net/release.mk" -j "$(nproc)" SAN= WERROR= CFLAGS='-O0 -w' "$@"
 )
 
