@@ -30,7 +30,8 @@ TOOLS    += $(OUT)/lab/speaks-1-2/edged $(OUT)/lab/speaks-2-3/edged
 # The labs of one run share verified BPF programs through this library. ASan does not allow preloading.
 TOOLS    += $(if $(SAN),,$(OUT)/lab/program_pool.so)
 
-TEST_LIB := $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard tests/lib/*.c)))
+TEST_LIB := $(patsubst %.c,$(OUT)/%.o,$(filter-out %.bpf.c,$(sort $(wildcard tests/lib/*.c))))
+SUMS_SKEL := $(OUT)/tests/lib/reason_sums.skel.h
 MODEL    := $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard tests/model/*.c)))
 GOSSIP_LIB := $(OUT)/tests/sim/libgossip.a
 UNIT     := $(patsubst tests/%.c,$(OUT)/tests/%,$(sort $(wildcard tests/unit/*/test_*.c)))
@@ -188,7 +189,7 @@ test-vm:
 
 # What is compiled is what is looked at: generated headers must be there.
 lint: ## formatting and static checks; clang-tidy and shellcheck over the lines newer than commit BASE (HEAD~1)
-lint: $(BPF_SKEL) $(BENCH_SKEL)
+lint: $(BPF_SKEL) $(BENCH_SKEL) $(SUMS_SKEL)
 	$(Q)OUT=$(OUT) tests/lib/lint.sh $(BASE)
 
 format: ## let clang-format and black decide
@@ -331,6 +332,7 @@ $(OUT)/tests/bpf/%: $(OUT)/tests/bpf/%.o $(TEST_LIB) $(OUT)/libedge.a
 $(OUT)/tests/bpf/test_model $(OUT)/tests/bpf/compare_release: $(MODEL)
 # sweep_steps.h includes a skeleton.
 $(BPFT:=.o): | $(BPF_SKEL)
+$(OUT)/tests/lib/bpf_fixture.o: $(SUMS_SKEL)
 # A fuzz target and the replay main; `make fuzz` links the same object to libFuzzer.
 $(OUT)/tests/fuzz/%: $(OUT)/tests/fuzz/%.o $(OUT)/tests/fuzz/replay_main.o $(GOSSIP_LIB) $(OUT)/libedge.a
 	$(LINK)

@@ -82,8 +82,7 @@ static struct bf_in answer(const struct way *w, const struct kind *k)
 
 static void read_left(const struct bf *b, const struct way *w, struct left *l)
 {
-	for (uint32_t i = 0; i < DP_REASON_SLOTS; i++)
-		l->reason[i] = bf_reason(b, i);
+	bf_reasons(b, l->reason);
 	l->svc = bf_stat_packets(b, "dp_svc_stat", w->svc);
 	l->backend = bf_stat_packets(b, "dp_be_stat", w->svc);
 	l->pulse = bf_pulse(b, w->svc);

@@ -198,33 +198,6 @@ static void views_draw(void)
 
 /* ---- Programs ---- */
 
-static uint64_t *counts_of(uint32_t n)
-{
-	static uint64_t *now;
-	static uint32_t keys[DP_REASON_SLOTS];
-	static size_t cpus;
-	uint32_t count = DP_REASON_SLOTS, next;
-	LIBBPF_OPTS(bpf_map_batch_opts, o);
-
-	if (!now) {
-		cpus = (size_t)libbpf_num_possible_cpus();
-		now = calloc(cpus * DP_REASON_SLOTS, sizeof(*now));
-	}
-	assert_non_null(now);
-	if (bpf_map_lookup_batch(bf_map(nodes[n], "dp_reason"), NULL, &next, keys, now, &count,
-				 &o) &&
-	    errno != ENOENT)
-		fail_msg("dp_reason: %s", strerror(errno));
-	for (uint32_t r = 0; r < DP_REASON_SLOTS; r++) {
-		uint64_t sum = 0;
-
-		for (size_t c = 0; c < cpus; c++)
-			sum += now[r * cpus + c];
-		now[r] = sum;
-	}
-	return now;
-}
-
 /* One program on a node; frame and *len become what came out. Returns its reason: exactly one. */
 static uint32_t run(uint32_t n, enum bf_prog prog, uint8_t *frame, size_t *len,
 		    uint32_t *ret_retval)
@@ -232,7 +205,7 @@ static uint32_t run(uint32_t n, enum bf_prog prog, uint8_t *frame, size_t *len,
 	static uint64_t before[NODES][DP_REASON_SLOTS];
 	uint8_t out[PKT_MAX];
 	uint32_t reason = DP_REASON_SLOTS;
-	uint64_t *now, total = 0;
+	uint64_t now[DP_REASON_SLOTS], total = 0;
 	LIBBPF_OPTS(bpf_test_run_opts, o, .data_in = frame, .data_out = out,
 		    .data_size_in = (uint32_t)*len, .data_size_out = sizeof(out), .repeat = 1);
 
@@ -241,7 +214,7 @@ static uint32_t run(uint32_t n, enum bf_prog prog, uint8_t *frame, size_t *len,
 	memcpy(frame, out, o.data_size_out);
 	*len = o.data_size_out;
 	*ret_retval = o.retval;
-	now = counts_of(n);
+	bf_reasons(nodes[n], now);
 	for (uint32_t r = 0; r < DP_REASON_SLOTS; r++) {
 		if (now[r] != before[n][r])
 			reason = r;
@@ -377,8 +350,6 @@ static void test_walk_when_views_disagree_then_it_ends_and_mixes_nothing(void **
 	rng = seed ? strtoull(seed, NULL, 0) : (uint64_t)time(NULL) << 16 ^ (uint32_t)getpid();
 	print_message("SEED=%llu\n", (unsigned long long)rng);
 	rng |= 1;
-	for (uint32_t n = 0; n < NODES; n++)
-		counts_of(n);
 	for (uint32_t i = 0; i < PACKETS; i++) {
 		if (i % PER_VIEW == 0)
 			views_draw();

@@ -20,6 +20,7 @@
 #pragma GCC diagnostic ignored "-Wconversion"
 #pragma GCC diagnostic ignored "-Wsign-conversion"
 #include "bpf/dp.skel.h"
+#include "tests/lib/reason_sums.skel.h"
 #pragma GCC diagnostic pop
 #include "bpf/abi/dp_hash.h"
 #include "edge/forwarder/loader/kernel.h"
@@ -437,6 +438,18 @@ static int prepare(uint32_t mesh_l2, struct bf **ret_bf)
 	return 0;
 }
 
+static int load_reason_sums(struct bf *b)
+{
+	b->reason_sums = reason_sums__open();
+	if (!b->reason_sums)
+		return -errno;
+	b->reason_sums->bss->cpu_count = (uint32_t)libbpf_num_possible_cpus();
+
+	int rc = bpf_map__reuse_fd(b->reason_sums->maps.counters, bf_map(b, "dp_reason"));
+
+	return rc ? rc : reason_sums__load(b->reason_sums);
+}
+
 int bf_open_frozen(const char *path, struct bf **ret_bf)
 {
 	struct bf *b;
@@ -448,6 +461,8 @@ int bf_open_frozen(const char *path, struct bf **ret_bf)
 		leave_out(b);
 	if (!b->load_rc)
 		b->frozen = bf_frozen_load(path, b->skel->obj);
+	if (!b->load_rc)
+		b->load_rc = load_reason_sums(b);
 	*ret_bf = b;
 	return b->load_rc == -EPERM ? 0 : b->load_rc;
 }
@@ -478,6 +493,8 @@ int bf_open(uint32_t mesh_l2, struct bf **ret_bf)
 		b->load_rc = dp_stages_connect(b->skel->obj);
 	if (!b->load_rc)
 		bf_keep_put(&b->keep, b->skel->obj);
+	if (!b->load_rc)
+		b->load_rc = load_reason_sums(b);
 	*ret_bf = b;
 	return b->load_rc == -EPERM ? 0 : b->load_rc;
 }
@@ -486,6 +503,7 @@ void bf_close(struct bf *b)
 {
 	if (!b)
 		return;
+	reason_sums__destroy(b->reason_sums);
 	bpf_object__close(b->frozen);
 	dp__destroy(b->skel);
 	bf_keep_end(&b->keep);
@@ -652,6 +670,18 @@ uint64_t bf_reason(const struct bf *b, uint32_t reason)
 	return sum_percpu(b, "dp_reason", reason, sizeof(uint64_t));
 }
 
+void bf_reasons(const struct bf *b, uint64_t ret_counts[DP_REASON_SLOTS])
+{
+	struct reason_sums__bss *shared = b->reason_sums->bss;
+	LIBBPF_OPTS(bpf_test_run_opts, o);
+
+	memset(shared->sums, 0, sizeof(shared->sums));
+	if (bpf_prog_test_run_opts(bpf_program__fd(b->reason_sums->progs.add_all), &o))
+		fail_msg("cannot sum the reasons: %s", strerror(errno));
+	assert_int_equal(o.retval, shared->cpu_count);
+	memcpy(ret_counts, shared->sums, sizeof(shared->sums));
+}
+
 uint64_t bf_stat_packets(const struct bf *b, const char *map, uint32_t idx)
 {
 	return sum_percpu(b, map, idx, sizeof(struct dp_stat));
@@ -706,7 +736,7 @@ void bf_expect_reason(struct bf *b, uint32_t reason, const char *where)
 	};
 	uint64_t n[DP_REASON_SLOTS];
 
-	bf_sums(b, "dp_reason", sizeof(uint64_t), DP_REASON_COUNT, n);
+	bf_reasons(b, n);
 	for (uint32_t i = 0; i < DP_REASON_COUNT; i++)
 		if (n[i] != (i == reason))
 			fail_msg("%s: %s counted %llu times, expected %s", where, names[i],

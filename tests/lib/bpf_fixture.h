@@ -83,6 +83,7 @@ struct dp;
 struct bf {
 	struct dp *skel;	   /* build/.../dp.skel.h */
 	struct bpf_object *frozen; /* from bf_open_frozen(); it is loaded instead of skel */
+	struct reason_sums *reason_sums;
 	struct bf_keep keep;
 	int load_rc;	   /* negative: this kernel doesn't let us; tests skip */
 	bool has_meta;	   /* XDP can leave a verdict; else TC decides about what goes on */
@@ -142,6 +143,8 @@ struct dp_transit *bf_transit(const struct bf *b); /* mapped once, for the first
 /* One system call each, however many entries: they are asked for with every packet. */
 void bf_put_many(const struct bf *b, const char *map, const uint32_t *keys, const void *values,
 		 uint32_t count);
+/* Reads the counters of all reasons, summed over all CPUs. Only one thread may call it at a time. */
+void bf_reasons(const struct bf *b, uint64_t ret_counts[DP_REASON_SLOTS]);
 /* Of each entry the first word, summed up over all CPUs; count <= DP_REASON_SLOTS, and all that the map has. */
 void bf_sums(const struct bf *b, const char *map, size_t value_bytes, uint32_t count,
 	     uint64_t *ret_sum);

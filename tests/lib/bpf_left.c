@@ -82,14 +82,14 @@ static void recount(struct bf *b, uint32_t reason, uint64_t by)
 void bf_left_begin(const struct bf *b, struct bf_left *ret_left)
 {
 	ret_left->svc_packets = svc_packets(b);
-	bf_sums(b, "dp_reason", sizeof(uint64_t), DP_REASON_SLOTS, ret_left->reason);
+	bf_reasons(b, ret_left->reason);
 }
 
 static uint32_t tc_reason(const struct bf *b, const struct bf_left *before)
 {
 	uint64_t now[DP_REASON_SLOTS];
 
-	bf_sums(b, "dp_reason", sizeof(uint64_t), DP_REASON_SLOTS, now);
+	bf_reasons(b, now);
 	for (uint32_t i = 0; i < DP_REASON_COUNT; i++)
 		if (now[i] != before->reason[i])
 			return i;

@@ -166,26 +166,16 @@ void rig_put_world(const struct rig *r, struct model_world *w)
 /* The one reason counted since the last call; DP_REASON_COUNT: none, or more than one. */
 static uint32_t counted(struct rig *r)
 {
-	static uint64_t values[DP_REASON_SLOTS * 256];
-	static uint32_t keys[DP_REASON_SLOTS];
-	uint32_t next, count = DP_REASON_SLOTS, reason = DP_REASON_COUNT;
-	uint32_t cpus = (uint32_t)libbpf_num_possible_cpus();
+	uint64_t now[DP_REASON_SLOTS];
+	uint32_t reason = DP_REASON_COUNT;
 
-	assert_true(cpus <= 256);
-	if (bpf_map_lookup_batch(bf_map(r->bf, "dp_reason"), NULL, &next, keys, values, &count,
-				 NULL) &&
-	    errno != ENOENT)
-		fail_msg("dp_reason: %s", strerror(errno));
-	for (uint32_t i = 0; i < count; i++) {
-		uint64_t sum = 0;
-
-		for (uint32_t cpu = 0; cpu < cpus; cpu++)
-			sum += values[i * cpus + cpu];
-		if (sum != r->counts[keys[i]])
-			reason = reason == DP_REASON_COUNT && sum == r->counts[keys[i]] + 1
-					 ? r->reasons[keys[i]]
+	bf_reasons(r->bf, now);
+	for (uint32_t i = 0; i < DP_REASON_SLOTS; i++) {
+		if (now[i] != r->counts[i])
+			reason = reason == DP_REASON_COUNT && now[i] == r->counts[i] + 1
+					 ? r->reasons[i]
 					 : DP_REASON_SLOTS;
-		r->counts[keys[i]] = sum;
+		r->counts[i] = now[i];
 	}
 	return reason;
 }
