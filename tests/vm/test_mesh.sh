@@ -6,7 +6,9 @@
 # Limit: 1220 s: an emulated machine beside other tests
 # Long: an emulated kernel
 if [ -z "${VM_BOOT-}" ]; then
-	VM_CARDS=virtio-net-pci exec tests/vm/vm.sh --seconds "${SECONDS_MAX:-1200}" "OUT=${OUT:-build/std} LAB_SLOW=8 tests/vm/test_mesh.sh"
+	# PATH may lead to a jq that starts faster; see .ci/tools.sh.
+	VM_FAST=1 VM_CARDS=virtio-net-pci exec tests/vm/vm.sh --seconds "${SECONDS_MAX:-1200}" \
+		"PATH=$(printf %q "$(dirname "$(command -v jq)")"):\$PATH OUT=${OUT:-build/std} LAB_SLOW=8 tests/vm/test_mesh.sh"
 fi
 # shellcheck source=tests/vm/cards.sh
 . tests/vm/cards.sh
