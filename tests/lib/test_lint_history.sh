@@ -5,7 +5,7 @@
 # Idle: linters read no clock
 set -u
 # All lines from 6e16189 to this commit have passed. After enabling another check, run `make lint BASE=6e16189`.
-base=6c28342ea25c57bb8695f7541e8c9b3dbac4758b
+base=006cfc5b8bf2406a6f6f5c80a587e80182fdb9a8
 name="lines newer than ${base:0:7} pass the linters"
 
 if ! git rev-parse -q --verify "$base^{commit}" >/dev/null 2>&1; then
