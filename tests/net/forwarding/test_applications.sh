@@ -79,7 +79,9 @@ arrived() { # FILE MBIT: at least that much, and of datagrams no more than 5 % l
 	jq -c '.error // .end.sum // .end' "$1" 2>&1 || cat "$1"
 	return 1
 }
-for row in 'udp-up -u -b 10M -l 1200' 'udp-down -u -b 10M -l 1200 -R' 'tcp-up -b 50M' 'tcp-down -b 50M -R'; do
+# A default socket buffer overflows if its reader waits 0.1 s for a CPU. iperf3 refuses a size above either limit of the kernel.
+UDP="-u -b 10M -l 1200 -w $(sort -n /proc/sys/net/core/[rw]mem_max <(echo 4194304) | head -n 1)"
+for row in "udp-up $UDP" "udp-down $UDP -R" 'tcp-up -b 50M' 'tcp-down -b 50M -R'; do
 	# shellcheck disable=SC2086
 	measure $row
 	name=${row%% *}
