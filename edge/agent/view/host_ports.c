@@ -88,12 +88,14 @@ static void keep_new(struct agent *a, const struct host_ports *now, struct model
 		if ((p.l4_proto == IPPROTO_UDP && p.port == sh->wg_port) || may_be_client(a, p) ||
 		    bsearch(&p, sh->port, sh->port_count, sizeof(p), model_host_port_cmp))
 			continue;
+		/* The relay can listen before the world has its service, and after the service is gone. */
+		if (host_ports_have(&st->relayed[0], p) || host_ports_have(&st->relayed[1], p))
+			continue;
 		s = service_on(a, p);
 		if (!s)
 			keep(to, (struct model_host_port){
 					 p.l4_proto | (a->world ? 0 : MODEL_PORT_FIRM), p.port});
-		if (s && !s->policy.takes_host_ports && !st->hidden_by[0] &&
-		    !host_ports_have(&st->relayed[0], p) && !host_ports_have(&st->relayed[1], p)) {
+		if (s && !s->policy.takes_host_ports && !st->hidden_by[0]) {
 			st->hidden = p;
 			memcpy(st->hidden_by, s->name, sizeof(st->hidden_by));
 		}

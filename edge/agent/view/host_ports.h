@@ -29,7 +29,7 @@ struct host_ports_state {
 void agent_host_ports_open(struct agent *a, const struct model_node *stored);
 /* Call it before the world learns of new services. */
 void agent_host_ports_scan(struct agent *a);
-/* edgeproxy's sockets are no hidden programs. Call this before it opens them, and then every second. */
+/* edgeproxy's sockets are not the host's programs. Call this before it opens them, and then every second. */
 void agent_host_ports_note_relay(struct agent *a, const struct ip_addr *addr, uint8_t l4_proto,
 				 struct ip_port_range ports);
 void agent_host_ports_tick(struct agent *a);

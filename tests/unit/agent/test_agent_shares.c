@@ -144,6 +144,20 @@ static void test_record_when_it_names_the_hosts_ports_then_they_stay_the_hosts(v
 	node_stop(*state);
 }
 
+static void test_relay_when_it_listens_before_the_routes_exist_then_port_is_served(void **state)
+{
+	struct ip_addr shared;
+
+	begin(*state);
+	assert_int_equal(ip_parse(SHARED, &shared), 0);
+	agent_host_ports_note_relay(current->agent, &shared, IPPROTO_TCP,
+				    (struct ip_port_range){80, 80});
+	host_ports_add(&listening, (struct model_host_port){IPPROTO_TCP, 80});
+	hear_service("web", PLACEHOLDER, IPPROTO_TCP, 80, 80, false);
+	assert_true(is_taken(IPPROTO_TCP, 80));
+	node_stop(*state);
+}
+
 static void test_restart_when_both_want_a_port_then_its_first_user_keeps_it(void **state)
 {
 	const struct model_host_port web = {IPPROTO_TCP, 80};
@@ -314,6 +328,7 @@ int main(void)
 		TEST(test_block_when_its_backend_is_unused_then_its_free_ports_lead_to_it),
 		TEST(test_add_when_the_host_needs_the_port_then_refused),
 		TEST(test_record_when_it_names_the_hosts_ports_then_they_stay_the_hosts),
+		TEST(test_relay_when_it_listens_before_the_routes_exist_then_port_is_served),
 		TEST(test_restart_when_both_want_a_port_then_its_first_user_keeps_it),
 		TEST(test_maps_when_32_other_edges_share_then_each_address_is_there),
 		TEST(test_force_when_the_node_begins_to_share_later_then_it_keeps_its_port),
