@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "edge/model/fields.h"
 
@@ -99,6 +100,17 @@ bool model_service_has_port(const struct model_service *s, struct model_host_por
 		if (is_within(&s->port[i], port))
 			return true;
 	return false;
+}
+
+size_t model_service_count_ports(const struct model_service *s, uint8_t l4_proto,
+				 struct ip_port_range r)
+{
+	int count = 0;
+
+	for (const struct model_port *p = s->port; p < s->port + s->port_count; p++)
+		if (!l4_proto || p->l4_proto == l4_proto)
+			count += MAX(0, MIN(p->ports.hi, r.hi) - MAX(p->ports.lo, r.lo) + 1);
+	return (size_t)count;
 }
 
 int model_host_port_cmp(const void *a, const void *b)

@@ -53,6 +53,9 @@ int model_service_add_edge(struct model_service *s, const char *node);
 const struct ip_addr *model_share_addr(const struct model_node *n, const struct model_service *s,
 				       const struct ip_addr *vip);
 bool model_service_has_port(const struct model_service *s, struct model_host_port port);
+/* Counts the service's ports in a range. An `l4_proto` of 0 counts those of both protocols. */
+size_t model_service_count_ports(const struct model_service *s, uint8_t l4_proto,
+				 struct ip_port_range r);
 int model_host_port_cmp(const void *a,
 			const void *b); /* for qsort() and bsearch(); ignores flags */
 const char *model_proto_text(uint8_t l4_proto);

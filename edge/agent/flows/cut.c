@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Finds this worker's flows that a change has cut off. Their entries outlast the removal of their VIP, port or backend. */
+#include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "edge/agent/flows/internal.h"
 #include "edge/maps/flow_census.h"
@@ -10,17 +10,6 @@
 static bool has_vip(const struct model_service *s, const struct ip_addr *vip)
 {
 	return ip_is_among(vip, s->vip, s->vip_count);
-}
-
-static int ports_within(const struct model_service *s, const struct model_port *p)
-{
-	int count = 0;
-
-	for (const struct model_port *q = s->port; q < s->port + s->port_count; q++)
-		if (q->l4_proto == p->l4_proto)
-			count += MAX(0, 1 + MIN(p->ports.hi, q->ports.hi) -
-						MAX(p->ports.lo, q->ports.lo));
-	return count;
 }
 
 bool agent_service_shrinks(const struct model_service *was, const struct model_service *is)
@@ -32,28 +21,52 @@ bool agent_service_shrinks(const struct model_service *was, const struct model_s
 	for (size_t i = 0; i < was->vip_count; i++)
 		is_lost |= !has_vip(is, &was->vip[i]);
 	for (const struct model_port *p = was->port; p < was->port + was->port_count; p++)
-		is_lost |= ports_within(is, p) <= p->ports.hi - p->ports.lo;
+		is_lost |= model_service_count_ports(is, p->l4_proto, p->ports) <=
+			   (size_t)(p->ports.hi - p->ports.lo);
 	return is_lost;
 }
 
-struct model_service agent_service_heir(const struct history_entry *e,
-					const struct model_service *was)
+static bool adds_service(const struct history_item *item)
 {
-	for (const struct history_item *item = e->item; item < e->item + e->count; item++) {
-		bool has_address = false, has_port = false;
-		struct model_service added;
+	return item->kind == MODEL_KIND_SERVICE && !item->was.len;
+}
 
-		if (item->kind != MODEL_KIND_SERVICE || item->was.len ||
-		    model_service_decode(item->is.data, item->is.len, &added))
-			continue;
-		for (size_t i = 0; i < was->vip_count; i++)
-			has_address |= has_vip(&added, &was->vip[i]);
-		for (size_t i = 0; i < was->port_count; i++)
-			has_port |= ports_within(&added, &was->port[i]) > 0;
-		if (has_address && has_port)
-			return added;
-	}
-	return (struct model_service){0};
+struct model_service *agent_added_services(const struct history_entry *e)
+{
+	struct model_service *added;
+	size_t count = 0;
+
+	for (size_t i = 0; i < e->count; i++)
+		count += adds_service(&e->item[i]);
+	added = calloc(count + 1, sizeof(*added));
+	if (!added)
+		return NULL;
+	count = 0;
+	for (const struct history_item *item = e->item; item < e->item + e->count; item++)
+		if (adds_service(item))
+			count += !model_service_decode(item->is.data, item->is.len, &added[count]);
+	added[count] = (struct model_service){0};
+	return added;
+}
+
+static bool overlaps(const struct model_service *s, const struct model_service *other)
+{
+	bool has_address = false;
+
+	for (size_t i = 0; i < other->vip_count; i++)
+		has_address |= has_vip(s, &other->vip[i]);
+	for (size_t i = 0; has_address && i < other->port_count; i++)
+		if (model_service_count_ports(s, other->port[i].l4_proto, other->port[i].ports))
+			return true;
+	return false;
+}
+
+const struct model_service *agent_service_heir(const struct model_service *added,
+					       const struct model_service *was)
+{
+	while (added->name[0] && !overlaps(added, was))
+		added++;
+	return added;
 }
 
 static bool offers(const struct route_view *v, const struct model_service *s,
@@ -72,21 +85,22 @@ static bool offers(const struct route_view *v, const struct model_service *s,
 	return has_vip(s, &t->vip);
 }
 
-static void count_service(const struct route_view *v, const struct history_entry *e,
+static void count_service(const struct route_view *v, const struct model_service *added,
 			  const struct history_item *item, const struct census_use *uses,
 			  struct flow_cut *worst)
 {
-	struct model_service was, heir, is = {0};
+	const struct model_service *heir;
+	struct model_service was, is = {0};
 	uint32_t ongoing = 0, finished = 0;
 
 	(void)model_service_decode(item->is.data, item->is.len, &is); /* empty if it is removed */
 	if (model_service_decode(item->was.data, item->was.len, &was) ||
 	    !agent_service_shrinks(&was, &is))
 		return;
-	heir = agent_service_heir(e, &was);
+	heir = agent_service_heir(added, &was);
 	for (const struct census_use *u = uses; u; u = u->hh.next) {
 		if (!offers(v, &was, &u->target) || offers(v, &is, &u->target) ||
-		    offers(v, &heir, &u->target))
+		    offers(v, heir, &u->target))
 			continue;
 		ongoing += u->ongoing;
 		if (was.hash == DP_HASH_PACKET) /* a stream then looks like a single request */
@@ -131,14 +145,16 @@ static uint32_t count_reset(const struct history_entry *e, const struct history_
 struct flow_cut agent_cut_count(const struct agent *a, const struct history_entry *e,
 				const struct census_use *uses)
 {
-	struct flow_cut cut = {0};
+	struct model_service *added = agent_added_services(e);
+	struct flow_cut cut = {.is_complete = added};
 
 	for (const struct history_item *item = e->item; item < e->item + e->count; item++) {
-		if (item->kind == MODEL_KIND_SERVICE &&
+		if (added && item->kind == MODEL_KIND_SERVICE &&
 		    !verdict_guard_is_used(cut.ongoing, cut.finished))
-			count_service(&a->world->view, e, item, uses, &cut);
+			count_service(&a->world->view, added, item, uses, &cut);
 		if (item->kind == MODEL_KIND_BACKEND && !node_id_cmp(&e->writer, &a->self))
 			cut.reset += count_reset(e, item, uses);
 	}
+	free(added);
 	return cut;
 }

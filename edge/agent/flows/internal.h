@@ -60,9 +60,11 @@ bool agent_drain_is_in_view(struct agent *a, const char *drain);
 struct census_use;
 /* Has the service lost an address or a port? */
 bool agent_service_shrinks(const struct model_service *was, const struct model_service *is);
-/* The first service that the change adds on an address and port of `was`. It is empty if there is none. */
-struct model_service agent_service_heir(const struct history_entry *e,
-					const struct model_service *was);
+/* The services that a change adds, followed by an empty one. The caller frees them. NULL: no memory. */
+struct model_service *agent_added_services(const struct history_entry *e);
+/* The first added service on an address and port of `was`, or else the empty one. */
+const struct model_service *agent_service_heir(const struct model_service *added,
+					       const struct model_service *was);
 struct flow_cut agent_cut_count(const struct agent *a, const struct history_entry *e,
 				const struct census_use *uses);
 

@@ -263,8 +263,9 @@ static bool count_cut(struct agent *a, const struct flow_message *query, struct 
 	    agent_now_ms(a) - last->begun_ms > query->max_age_ms)
 		return false;
 	*cut = agent_cut_count(a, e, last->census.uses.by_target);
-	cut->is_complete = !last->status && !last->census.uses.is_partial &&
-			   last->begun_ms + query->max_age_ms <= agent_now_ms(a) + CUT_DELAY_MAX_MS;
+	cut->is_complete &=
+		!last->status && !last->census.uses.is_partial &&
+		last->begun_ms + query->max_age_ms <= agent_now_ms(a) + CUT_DELAY_MAX_MS;
 	return true;
 }
 

@@ -74,7 +74,8 @@ static bool add_watches(struct guard *g, const struct history_entry *e, struct w
 {
 	const struct route_view *v = &c->agent->world->view;
 	struct watch **of = calloc(v->service_count + 1, sizeof(struct watch *));
-	bool has_memory = of;
+	struct model_service *added = agent_added_services(e);
+	bool has_memory = of && added;
 
 	for (const struct history_item *item = e->item; item < e->item + e->count; item++) {
 		const struct history_subject subject = history_subject_of(item);
@@ -94,7 +95,8 @@ static bool add_watches(struct guard *g, const struct history_entry *e, struct w
 	free(of);
 	for (struct watch *w = g->watches; w; w = w->next)
 		if (w->has_shrunk)
-			watch_heir(w, c->agent, e);
+			watch_heir(w, c->agent, added);
+	free(added);
 	return has_memory;
 }
 

@@ -207,11 +207,9 @@ static struct guard_counts total_of(const struct trend *t)
 	return sum;
 }
 
-void watch_heir(struct watch *w, const struct agent *a, const struct history_entry *e)
+void watch_heir(struct watch *w, const struct agent *a, const struct model_service *added)
 {
-	const struct model_service heir = agent_service_heir(e, &w->was);
-
-	memcpy(w->heir, heir.name, sizeof(w->heir));
+	memcpy(w->heir, agent_service_heir(added, &w->was)->name, sizeof(w->heir));
 	w->heir_total = total_of(agent_trend(a, w->heir));
 	note_limit(&w->facts, w->heir[0], 0); /* all its limits and filters are new */
 }

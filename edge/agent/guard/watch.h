@@ -45,7 +45,7 @@ void watch_item(struct watch *w, const struct history_item *item);
 bool watch_step(struct watch *w, struct watch_context *c, double seconds,
 		char why[HISTORY_MESSAGE_MAX]);
 /* Also watches the service that takes over what this one has lost. */
-void watch_heir(struct watch *w, const struct agent *a, const struct history_entry *e);
+void watch_heir(struct watch *w, const struct agent *a, const struct model_service *added);
 /* Keeps the traffic under a reverted change out of the next guard's baseline. */
 void watch_restore_baseline(const struct watch *w, struct agent *a);
 

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "edge/agent/ops/ops.h"
 #include "edge/model/share.h"
@@ -231,15 +230,6 @@ static void count_vips(const struct state *x, const struct model_service *s, uin
 	}
 }
 
-static size_t ports_within(const struct model_service *s, struct ip_port_range r)
-{
-	int count = 0;
-
-	for (const struct model_port *p = s->port; p < s->port + s->port_count; p++)
-		count += MAX(0, MIN(p->ports.hi, r.hi) - MAX(p->ports.lo, r.lo) + 1);
-	return (size_t)count;
-}
-
 static size_t *counter_of(const struct state *x, struct route_entry *e, struct tally *ports)
 {
 	(void)route_panic(&x->view, e); /* it marks the choices */
@@ -260,10 +250,11 @@ static void measure_plan(const struct state *x, struct route_plan *p, struct sub
 
 		count_vips(x, s, e->family, air);
 		air->has_clients = route_sources_admit_any(&x->sources, s, e->family);
-		*rest = ports_within(s, (struct ip_port_range){1, UINT16_MAX});
+		*rest = model_service_count_ports(s, 0, (struct ip_port_range){1, UINT16_MAX});
 		for (e++; e < end && e->part.lo; e++) {
-			*rest -= ports_within(s, e->served);
-			*counter_of(x, e, &air->ports) += ports_within(s, e->served);
+			*rest -= model_service_count_ports(s, 0, e->served);
+			*counter_of(x, e, &air->ports) +=
+				model_service_count_ports(s, 0, e->served);
 		}
 	}
 }
