@@ -4,12 +4,9 @@
  *
  * Environment  SEEDS: worlds (a thousand frames each; 100), SEED: the first one's (1)
  */
-#include <time.h>
-
 #include "tests/model/rig.h"
 
 #define WORLDS 100
-#define WORLD_SECONDS_MAX 4 /* fragments are forgotten after five: the model's time stands still */
 
 static struct model_world world, before;
 static struct rig rig;
@@ -86,25 +83,15 @@ static void explain(uint64_t seed, int no, enum model_hook hook, const char *wha
 	rig_print_result("program", got);
 }
 
-static double now_s(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
-}
-
 static void one_world(const struct bf *b, uint64_t seed)
 {
 	uint64_t rnd = seed;
 	struct dp_host host = bf_host();
 	struct dp_self self = bf_self();
-	double since;
 
 	world_make(&world, &host, &self, &rnd);
 	world.has_meta = b->has_meta;
 	rig_put_world(&rig, &world);
-	since = now_s();
 	for (int i = 0; i < RIG_FRAMES; i++) {
 		const char *what;
 		struct rig_result got;
@@ -129,10 +116,6 @@ static void one_world(const struct bf *b, uint64_t seed)
 		what = difference(in.hook, &got);
 		if (!what)
 			continue;
-		if (now_s() - since > WORLD_SECONDS_MAX) {
-			print_message("SEED=%llu took too long, left\n", (unsigned long long)seed);
-			return;
-		}
 		explain(seed, i, in.hook, what, in.frame, in.len, &got);
 		fail();
 	}
@@ -185,5 +168,9 @@ int main(void)
 				       bf_setup),
 	};
 
+	/* The model has no clock, so no fragment or search may expire, even on a slow machine. */
+	bf_faster = 0.001;
+	for (uint32_t hook = 0; hook < MODEL_HOOKS; hook++)
+		bf_only |= 1u << rig_hooks[hook].prog;
 	return cmocka_run_group_tests(tests, bf_group_setup, bf_group_teardown);
 }

@@ -358,7 +358,8 @@ static void resize(struct dp *skel)
 	bpf_map__set_max_entries(skel->maps.dp_rev_new, 1024);
 }
 
-uint32_t bf_faster = 1, bf_only;
+double bf_faster = 1;
+uint32_t bf_only;
 
 static struct bpf_program *program(const struct bf *b, enum bf_prog prog)
 {
@@ -427,7 +428,7 @@ static int prepare(uint32_t mesh_l2, struct bf **ret_bf)
 	b->skel->rodata->dp_invite_port = BF_INVITE_PORT;
 	b->skel->rodata->dp_has_segment = 1;
 	b->skel->rodata->dp_has_site = bf_has_site;
-	b->skel->rodata->dp_hz /= bf_faster;
+	b->skel->rodata->dp_hz = (uint32_t)(b->skel->rodata->dp_hz / bf_faster);
 	b->load_rc = dp_kernel_probe(&kernel, &e);
 	if (require && strstr(require, "meta") && !kernel.has_meta)
 		fail_msg("REQUIRE=%s, but this kernel lets XDP leave no metadata", require);
@@ -482,7 +483,7 @@ int bf_open(uint32_t mesh_l2, struct bf **ret_bf)
 		return rc;
 	if (!b->load_rc) {
 		snprintf(kind, sizeof(kind), "%u%s-%u", mesh_l2, b->has_meta ? "-meta" : "",
-			 bf_faster);
+			 b->skel->rodata->dp_hz);
 		if (bf_only)
 			leave_out(b);
 		else

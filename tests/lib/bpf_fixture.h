@@ -110,7 +110,7 @@ struct bf_in {
 };
 
 /* The programs' seconds pass so many times as fast. Set before bf_open(). */
-extern uint32_t bf_faster;
+extern double bf_faster;
 /* Programs to load, 1u << enum bf_prog each, 0 = all: for who needs sets of its own, for that is what takes longest on an emulated
  * machine. Set before bf_open(). */
 extern uint32_t bf_only;
