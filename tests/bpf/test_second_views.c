@@ -2,7 +2,8 @@
 /* Three nodes whose tables disagree in every way: each is edge and worker, with its own indexes, rows, backends, tokens, node
  * states and numbers, drawn anew every few packets, while flow tables live on. The test carries each packet from program to
  * program until it ends. It always does: within HOPS_MAX mesh hops, with one reason per program, never at another
- * service's backend; and what is delivered can be answered, through the edge it came by. SEED=n repeats a run. */
+ * service's backend; and what is delivered can be answered, through the edge it came by. SEED=n repeats a run.
+ * PACKETS=n sets its length. */
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdio.h>
@@ -342,7 +343,8 @@ static void walk(struct tally *t)
 
 static void test_walk_when_views_disagree_then_it_ends_and_mixes_nothing(void **state)
 {
-	const char *seed = getenv("SEED");
+	const char *seed = getenv("SEED"), *count = getenv("PACKETS");
+	const uint32_t packets = count ? (uint32_t)strtoul(count, NULL, 0) : PACKETS;
 	struct tally t = {0};
 
 	(void)state;
@@ -350,7 +352,7 @@ static void test_walk_when_views_disagree_then_it_ends_and_mixes_nothing(void **
 	rng = seed ? strtoull(seed, NULL, 0) : (uint64_t)time(NULL) << 16 ^ (uint32_t)getpid();
 	print_message("SEED=%llu\n", (unsigned long long)rng);
 	rng |= 1;
-	for (uint32_t i = 0; i < PACKETS; i++) {
+	for (uint32_t i = 0; i < packets; i++) {
 		if (i % PER_VIEW == 0)
 			views_draw();
 		walk(&t);
@@ -360,13 +362,13 @@ static void test_walk_when_views_disagree_then_it_ends_and_mixes_nothing(void **
 		"hops 0: %u, 1: %u, 2: %u, 3: %u, 4: %u, 5: %u, 6: %u, at most %u; %u passed on, "
 		"%u back, %u "
 		"pointed\n",
-		PACKETS, t.delivered, t.adopted, t.limited, t.dropped, t.answered, t.hops[0],
+		packets, t.delivered, t.adopted, t.limited, t.dropped, t.answered, t.hops[0],
 		t.hops[1], t.hops[2], t.hops[3], t.hops[4], t.hops[5], t.hops[6], t.longest,
 		t.passed_on, t.passed_back, t.pointed);
 	/* Else it has proved nothing. */
-	assert_true(t.delivered > PACKETS / 4 && t.adopted > 50 && t.hops[3] > 50 &&
+	assert_true(t.delivered > packets / 4 && t.adopted > 50 && t.hops[3] > 50 &&
 		    t.passed_back > 50 && t.hops[4] > 2 && t.pointed > 10 &&
-		    t.answered > PACKETS / 10);
+		    t.answered > packets / 10);
 }
 
 static int group_setup(void **state)

@@ -2,11 +2,11 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # All of tests/bpf on Debian's own kernel, in an emulated machine (vm.sh). That kernel lets XDP leave metadata: where the kernel
 # that runs the other tests doesn't, what hangs on it is shown here. A skip is a failure. All kinds of cases, fewer of each where
-# chance or a flood makes them: SEEDS, WALKS, FLOOD.
+# chance or a flood makes them: SEEDS, WALKS, FLOOD, PACKETS.
 # Places: 3: the emulated machine has two busy processors
 # Limit: 1220 s: an emulated machine beside other tests
 # Long: an emulated kernel
-export SEEDS=${SEEDS:-5} WALKS=${WALKS:-5} FLOOD=${FLOOD:-20000}
+export SEEDS=${SEEDS:-5} WALKS=${WALKS:-5} FLOOD=${FLOOD:-20000} PACKETS=3000
 if [ -z "${VM_BOOT-}" ]; then
 	VM_FAST=1 exec tests/vm/vm.sh --seconds "${SECONDS_MAX:-1200}" "OUT=${OUT:-build/std} SEEDS=$SEEDS WALKS=$WALKS FLOOD=$FLOOD tests/vm/test_bpf.sh"
 fi
