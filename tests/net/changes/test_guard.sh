@@ -82,6 +82,8 @@ begin fra-2 filter 'filter add deny 203.0.113.0/24 --service retry'
 soon prints '*203.0.113.0*' nyc-1 history retry
 begin nyc-1 filter-elsewhere 'filter add deny 203.0.113.0/24 --service retry'
 ok 'another command that changes nothing does not wait' lab_ctl fra-2 service set retry --port udp/7000 --guard 10m
+begin fra-2 policies 'service set retry pps=5000 hop_pps=77'
+begin fra-2 policies-again 'service set retry hop_pps=77 pps=5000'
 harm retry
 guard_wait
 lab_app_kill near
@@ -93,6 +95,7 @@ for service in closed deny vip port removal mute-port check last-backend drain; 
 done
 ok 'a repeated command gets the verdict' says apply-again '*was reverted*exit 1 *'
 ok '... also on another node' says filter-elsewhere '*was reverted*exit 1 *'
+ok '... or with its policies in another order' says policies-again '*was reverted*exit 1 *'
 ok 'a guard outlasts its terminal' soon has_limit fra-1 terminal ''
 ok 'a revert that fails is an error' says conflict '*could not be fully reverted*exit 1 *'
 ok '... and a problem on other nodes' soon prints '*revert_failed*' fra-1 --json status
