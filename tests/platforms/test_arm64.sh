@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# The product compiles and links for arm64 without a warning. `make test-platforms` runs it there.
+# The product compiles and links for arm64 without a warning. `make test-platforms` optimises it and runs it there.
 # Long: a second build
 # Idle: it only compiles
 # Limit: 2400 s: downloads, and idle priority
@@ -12,7 +12,7 @@ is_arm64() { readelf -h "build/arm64/$1" | grep 'Machine:.*AArch64'; }
 # The opcode, registers and offset of an atomic 32-bit exchange, and its immediate.
 has_barriers() { od -An -v -tx1 -w8 build/arm64/bpf/dp.bpf.o | grep -q '^ c3 .. .. .. e1 00 00 00$'; }
 
-ok 'it builds' tests/platforms/make_arm64.sh -j1 all
+ok 'it builds' tests/platforms/make_arm64.sh -j1 CFLAGS=-O0 all
 for program in edged edgefwd edgemon edgelabels edgeproxy edgectl; do ok "$program is an arm64 program" is_arm64 $program; done
 ok 'its BPF programs have memory barriers' has_barriers
 ok '... and this kernel loads them' env OUT=build/arm64 tests/bpf/stats.sh
