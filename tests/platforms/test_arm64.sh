@@ -7,13 +7,14 @@
 set -u
 # shellcheck source=tests/lib/tap.sh
 . tests/lib/tap.sh
+out=build/arm64-unoptimised
 
-is_arm64() { readelf -h "build/arm64/$1" | grep 'Machine:.*AArch64'; }
+is_arm64() { readelf -h "$out/$1" | grep 'Machine:.*AArch64'; }
 # The opcode, registers and offset of an atomic 32-bit exchange, and its immediate.
-has_barriers() { od -An -v -tx1 -w8 build/arm64/bpf/dp.bpf.o | grep -q '^ c3 .. .. .. e1 00 00 00$'; }
+has_barriers() { od -An -v -tx1 -w8 $out/bpf/dp.bpf.o | grep -q '^ c3 .. .. .. e1 00 00 00$'; }
 
-ok 'it builds' tests/platforms/make_arm64.sh -j1 CFLAGS=-O0 all
+ok 'it builds' tests/platforms/make_arm64.sh -j1 CFLAGS=-O0 OUT=$out all
 for program in edged edgefwd edgemon edgelabels edgeproxy edgectl; do ok "$program is an arm64 program" is_arm64 $program; done
 ok 'its BPF programs have memory barriers' has_barriers
-ok '... and this kernel loads them' env OUT=build/arm64 tests/bpf/stats.sh
+ok '... and this kernel loads them' env OUT=$out tests/bpf/stats.sh
 tap_end
