@@ -321,6 +321,7 @@ CMOCKA := -lcmocka -Wl,--wrap=_cmocka_run_group_tests
 $(OUT)/tests/unit/%: $(OUT)/tests/unit/%.o $(TEST_LIB) $(GOSSIP_LIB) $(OUT)/libedge.a
 	$(LINK) $(CMOCKA) $(TEST_LIBS)
 $(OUT)/tests/unit/agent/test_agent_health: TEST_LIBS = -Wl,--wrap=signals_pulse,--wrap=agent_put
+$(OUT)/tests/unit/agent/test_agent_endpoints: TEST_LIBS = -Wl,--wrap=udp_source_towards
 $(OUT)/tests/unit/agent/test_agent_poison: TEST_LIBS = -Wl,--wrap=route_compute_from
 $(addprefix $(OUT)/tests/unit/agent/test_agent_,changes history): TEST_LIBS = -Wl,--wrap=agent_unix_ms,--wrap=agent_log
 $(OUT)/tests/unit/cmd/test_watchdog: TEST_LIBS = -Wl,--wrap=pthread_cond_timedwait

@@ -22,7 +22,11 @@ int endpoint_parse(const char *text, uint16_t default_port, struct endpoint *ret
 	size_t len = strcspn(text, ":");
 
 	if (ip_parse_addr_port(text, &p.addr, &p.port) && ip_parse(text, &p.addr)) {
-		if (len >= sizeof(p.name) || (text[len] && ip_parse_port(text + len + 1, &p.port)))
+		if (text[len] && ip_parse_port(text + len + 1, &p.port))
+			return -EINVAL;
+		if (len && text[len - 1] == '.')
+			len--;
+		if (len >= sizeof(p.name))
 			return -EINVAL;
 		memcpy(p.name, text, len);
 	}

@@ -16,7 +16,8 @@ struct endpoint {
 
 /* A name needs a dot, and its last label starts with a letter, so that a mistyped address or keyword is no name. */
 bool endpoint_is_name(const char *text);
-/* Reads HOST:PORT, or HOST alone if default_port is not 0. Returns 0 or -EINVAL. */
+/* Reads HOST:PORT, or HOST alone if default_port is not 0. Returns 0 or -EINVAL.
+ * The final dot of an absolute name is dropped, because older releases refuse it in records and tokens. */
 int endpoint_parse(const char *text, uint16_t default_port, struct endpoint *ret_endpoint);
 /* Prints the name, or the address if the name is empty. */
 const char *endpoint_text(const char *name, const struct ip_addr *addr, uint16_t port,

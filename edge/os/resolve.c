@@ -13,32 +13,61 @@
 struct resolve_job {
 	atomic_bool is_released; /* by the thread or by the owner; the second of them frees it */
 	char name[ENDPOINT_NAME_MAX];
-	struct ip_addr addr[2];
+	struct resolved found;
 };
 
-int resolve_name(const char *name, struct ip_addr ret_addr[2], struct err *e)
+static int compare_addrs(const void *a, const void *b)
 {
-	struct ip_addr found[2] = {0}, source;
+	return memcmp(a, b, sizeof(struct ip_addr));
+}
+
+static struct resolved usable_of_family(const struct addrinfo *list, bool is_v4)
+{
+	struct resolved r = {0};
+
+	for (const struct addrinfo *i = list; i && r.count < RESOLVE_FAMILY_MAX; i = i->ai_next) {
+		struct ip_addr addr = ip_from_sockaddr(i->ai_addr), source;
+
+		if (ip_is_v4(&addr) == is_v4 && ip_is_unicast(&addr) &&
+		    !ip_is_among(&addr, r.addr, r.count) && !udp_source_towards(&addr, &source))
+			r.addr[r.count++] = addr;
+	}
+	qsort(r.addr, r.count, sizeof(r.addr[0]), compare_addrs);
+	return r;
+}
+
+int resolve_all(const char *name, struct resolved *ret_found, struct err *e)
+{
+	struct resolved v4, v6, found = {0};
 	struct addrinfo *list;
 	int rc = getaddrinfo(name, NULL, &(struct addrinfo){.ai_socktype = SOCK_DGRAM}, &list);
 
 	if (rc)
 		return err_set(e, -ENOENT, "cannot resolve %s: %s", name, gai_strerror(rc));
-	for (const struct addrinfo *i = list; i; i = i->ai_next) {
-		struct ip_addr addr = ip_from_sockaddr(i->ai_addr), *to = &found[!ip_is_v4(&addr)];
-
-		if (ip_is_zero(to) && ip_is_unicast(&addr) && !udp_source_towards(&addr, &source))
-			*to = addr;
-	}
+	v4 = usable_of_family(list, true);
+	v6 = usable_of_family(list, false);
 	freeaddrinfo(list);
-	bool lacks_v4 = ip_is_zero(&found[0]);
-
-	if (ip_is_zero(&found[lacks_v4]))
+	for (size_t i = 0; i < RESOLVE_FAMILY_MAX; i++) {
+		if (i < v4.count)
+			found.addr[found.count++] = v4.addr[i];
+		if (i < v6.count)
+			found.addr[found.count++] = v6.addr[i];
+	}
+	if (!found.count)
 		return err_set(e, -EHOSTUNREACH, "%s has only loopback or unreachable addresses",
 			       name);
-	ret_addr[0] = found[lacks_v4];
-	ret_addr[1] = found[!lacks_v4];
+	*ret_found = found;
 	return 0;
+}
+
+int resolve_name(const char *name, struct ip_addr ret_addr[2], struct err *e)
+{
+	struct resolved found = {0};
+	int rc = resolve_all(name, &found, e);
+
+	if (!rc)
+		memcpy(ret_addr, found.addr, 2 * sizeof(*ret_addr));
+	return rc;
 }
 
 static void release(struct resolve_job *job)
@@ -51,7 +80,7 @@ static void *run_job(void *arg)
 {
 	struct resolve_job *job = arg;
 
-	(void)resolve_name(job->name, job->addr, NULL); /* the addresses stay zero */
+	(void)resolve_all(job->name, &job->found, NULL); /* a failure leaves the list empty */
 	release(job);
 	return NULL;
 }
@@ -75,9 +104,9 @@ static struct resolve_job *start_job(const char *name)
 void resolver_poll(struct resolver *r, const char *name, uint64_t now_ms, uint64_t every_ms)
 {
 	if (r->job && atomic_load(&r->job->is_released)) {
-		r->has_failed = ip_is_zero(&r->job->addr[0]);
+		r->has_failed = !r->job->found.count;
 		if (!r->has_failed)
-			memcpy(r->addr, r->job->addr, sizeof(r->addr));
+			r->found = r->job->found;
 		free(r->job);
 		r->job = NULL;
 	}

@@ -6,16 +6,27 @@
 #include "edge/base/endpoint.h"
 #include "gossip/base/err.h"
 
-/* Blocks. Returns the first address of each family to which this machine has a route, IPv4 first; the second may be zero.
- * After a failure, ret_addr is unchanged. */
+#define RESOLVE_FAMILY_MAX 8 /* further addresses of one family are left out */
+#define RESOLVE_ADDRS_MAX (2 * RESOLVE_FAMILY_MAX)
+
+/* The order does not depend on the name server's: the families alternate, IPv4 first, and each family ascends. */
+struct resolved {
+	size_t count;
+	struct ip_addr addr[RESOLVE_ADDRS_MAX];
+};
+
+/* Blocks. Returns the name's unicast addresses to which this machine has a route, each once and at least one.
+ * Errors: -ENOENT, the lookup failed; -EHOSTUNREACH, no address is usable. *ret_found is then unchanged. */
+int resolve_all(const char *name, struct resolved *ret_found, struct err *e);
+/* Returns only the first two addresses of resolve_all(). The second may be zero. */
 int resolve_name(const char *name, struct ip_addr ret_addr[2], struct err *e);
 
 /* A lookup in the background. Its thread is detached, so a silent name server delays neither libuv's pool nor the exit. */
 struct resolver {
 	struct resolve_job *job;
 	uint64_t started_ms;
-	struct ip_addr addr[2]; /* the last successful result */
-	bool has_failed;	/* the last lookup */
+	struct resolved found; /* the last successful result */
+	bool has_failed;       /* the last lookup */
 };
 /* Collects a result, and starts a lookup if the last one began at least every_ms ago. */
 void resolver_poll(struct resolver *r, const char *name, uint64_t now_ms, uint64_t every_ms);

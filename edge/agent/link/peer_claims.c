@@ -199,7 +199,7 @@ static bool claim_node(struct agent *a, const struct route_node *n, struct peer_
 	if (h) {
 		h->is_seen = true;
 		delay_new_key(a, h, c);
-		agent_endpoint_claim(h, c);
+		agent_endpoint_claim(h, c, n->node.wg_name[0]);
 	}
 	return true;
 }
@@ -229,7 +229,7 @@ static bool claim_guest(struct agent *a, const struct agent_guest *g, bool is_co
 		return false;
 	h->is_guest = h->is_seen = true;
 	c->held = h->held;
-	agent_endpoint_claim(h, c);
+	agent_endpoint_claim(h, c, false);
 	return true;
 }
 
@@ -252,7 +252,7 @@ static bool claim_unseen(struct agent *a, struct peer_holder *h, struct peer_cla
 				 .wanted = h->held,
 				 .held = h->held};
 	snprintf(c->name, sizeof(c->name), "(unknown)");
-	agent_endpoint_claim(h, c);
+	agent_endpoint_claim(h, c, false);
 	h->is_seen = true;
 	if (!f->retry_ms)
 		f->retry_ms = now + RECALL_PEERS_MS;

@@ -19,12 +19,21 @@ struct peer_place {
 	uint16_t port;
 };
 
+/* The addresses of two names, the operator's address and the record's. */
+#define PEER_CANDIDATES_MAX (2 * RESOLVE_ADDRS_MAX + 2)
+struct peer_places {
+	size_t count;
+	struct peer_place place[PEER_CANDIDATES_MAX];
+};
+
 struct peer_search {
 	struct peer_place recorded, chosen;
 	struct endpoint given; /* by `mesh endpoint`; it replaces that of a `peer` line */
 	struct resolver of_given, of_record;
-	uint64_t due_ms; /* of the next turn; 0 = the peer responds */
-	size_t turn, logged;
+	uint64_t due_ms;	  /* of the next turn; 0 = the peer responds */
+	struct peer_places tried; /* in this round */
+	size_t logged;
+	bool is_move_deferred; /* the record names another address, but `chosen` may be as good */
 };
 
 struct peer_holder { /* what the last decision granted to a node or guest */
@@ -80,8 +89,8 @@ struct peer_holder *agent_peer_holder(struct agent_peers *f, const struct node_i
 struct peer_setting agent_guest_setting(const struct agent_guest *g);
 
 /* peer_endpoints.c */
-void agent_endpoint_claim(struct peer_holder *h,
-			  struct peer_claim *c); /* puts the chosen endpoint into the claim */
+/* Puts the chosen endpoint into the claim. has_name: the peer's record gives its endpoint a DNS name. */
+void agent_endpoint_claim(struct peer_holder *h, struct peer_claim *c, bool has_name);
 void agent_endpoint_rest(struct peer_search *s); /* ends the search */
 void agent_endpoints_tick(struct agent *a);
 

@@ -84,13 +84,31 @@ bool agent_own_addresses_follow(struct agent *a)
 	return has_moved;
 }
 
+/* Chooses among the name's addresses of the preferred family. An address of this machine comes first, then the published one.
+ * Returns zero if no lookup has succeeded. */
+static struct ip_addr choose_resolved(const struct agent *a, const struct resolved *found)
+{
+	struct ip_addr best = {0};
+	int best_rank = -1;
+
+	for (const struct ip_addr *i = found->addr; i < found->addr + found->count; i++) {
+		int rank = 2 * agent_host_has(a, i) + ip_equal(i, &a->cfg.self.wg_addr);
+
+		if (ip_is_v4(i) == ip_is_v4(&found->addr[0]) && rank > best_rank) {
+			best = *i;
+			best_rank = rank;
+		}
+	}
+	return best;
+}
+
 /* Older releases and region summaries need an address. A machine's own name often resolves to loopback, so a primary address
  * stands in. */
 static bool follow_name(struct agent *a)
 {
 	const struct own_addresses *o = &a->view->own;
 	struct model_node *self = &a->cfg.self;
-	struct ip_addr to = o->resolver.addr[0];
+	struct ip_addr to = choose_resolved(a, &o->resolver.found);
 
 	for (size_t i = 0; i < 2 && ip_is_zero(&to); i++)
 		if (o->resolver.has_failed || ip_is_zero(&self->wg_addr))

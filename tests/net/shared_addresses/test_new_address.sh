@@ -5,19 +5,19 @@
 LAB_TIMERS=real
 . tests/net/rented.sh
 
-# Answers A queries with the address in a file. While the file is empty, it stays silent.
+# Answers A queries with the addresses in a file. While the file is empty, it stays silent.
 NAME_SERVER='
 import socket, sys
 s = socket.socket(type=socket.SOCK_DGRAM)
 s.bind(("192.0.2.1", 53))
 while True:
     q, sender = s.recvfrom(512)
-    address, is_a = open(sys.argv[1]).read().strip(), q[-3] == 1
-    if address:
-        record = bytes.fromhex("c00c 0001 0001 00000000 0004") + socket.inet_aton(address)
-        s.sendto(q[:2] + bytes([0x81, 0x80, 0, 1, 0, is_a, 0, 0, 0, 0]) + q[12:] + record * is_a, sender)
+    addresses, is_a = open(sys.argv[1]).read().split(), q[-3] == 1
+    if addresses:
+        records = [bytes.fromhex("c00c 0001 0001 00000000 0004") + socket.inet_aton(a) for a in addresses if is_a]
+        s.sendto(q[:2] + bytes([0x81, 0x80, 0, 1, 0, len(records), 0, 0, 0, 0]) + q[12:] + b"".join(records), sender)
 '
-point_name_at() { echo "$1" >"$LAB_DIR/address"; }
+point_name_at() { echo "$@" >"$LAB_DIR/address"; }
 answers() { is "$(udp_whoami client "$1" 7000)" home; }
 stop() { on "$1" systemctl stop --now edged edgefwd; }
 start() { on "$1" systemctl start edgefwd edged; }
@@ -35,7 +35,7 @@ point_name_at 203.0.113.10
 lab_app names internet python3 -c "$NAME_SERVER" "$LAB_DIR/address"
 lab_app hello home "$OUT/lab/flows" serve 7000 home
 ok 'the name server runs' soon on vps getent hosts vps.test
-invitation=$(on vps edgectl --json mesh init --region ams --share auto --endpoint vps.test --uses 1)
+invitation=$(on vps edgectl --json mesh init --region ams --share auto --endpoint vps.test. --uses 1)
 ok 'the token admits one machine' is "$(jq .uses <<<"$invitation")" 1
 ok 'home joins' on home edgectl mesh join "$(jq -r .token <<<"$invitation")" --region home
 ok 'its peer line has the name' on home grep '^peer = .* vps.test:51820 ' /etc/edge/edge.conf
@@ -43,8 +43,8 @@ ok 'a service' on home sh -c 'edgectl service add hello --vip shared --port udp/
 ok 'it answers' soon answers 203.0.113.10
 
 renumber vps 203.0.113.11
-point_name_at 203.0.113.11
-ok 'after a new lease, it answers at the new address' soon answers 203.0.113.11
+point_name_at 203.0.113.10 203.0.113.11
+ok 'after a new lease, it answers at the second address of its name' soon answers 203.0.113.11
 ok 'a service on an ephemeral port' on vps edgectl service add high --vip shared --port udp/40000
 ok '... gets its port reserved' soon reserves 40000
 ok '... and is removed' on vps edgectl service rm high

@@ -339,9 +339,10 @@ static void test_token_when_reverse_then_its_endpoint_survives_a_restart(void **
 
 static void test_endpoint_when_mistyped_then_not_taken_for_a_name(void **state)
 {
-	static const char *const bad[] = {"",	      "non",	 "192.0.2", "192.0.2.256",
-					  "0.0.0.0",  "a..test", "-a.test", "a b.test",
-					  "a.test:0", "a.test:", "[::1"};
+	static const char *const bad[] = {"",	      "non",	 "192.0.2",   "192.0.2.256",
+					  "0.0.0.0",  "a..test", "-a.test",   "a b.test",
+					  "a.test:0", "a.test:", "[::1",      ".",
+					  "a.test..", "none.",	 "192.0.2.1."};
 	struct endpoint p;
 
 	(void)state;
@@ -351,6 +352,9 @@ static void test_endpoint_when_mistyped_then_not_taken_for_a_name(void **state)
 	assert_int_equal(endpoint_parse("a.test:7", 1, &p), 0);
 	assert_string_equal(p.name, "a.test");
 	assert_int_equal(p.port, 7);
+	assert_int_equal(endpoint_parse("b.test.:8", 1, &p), 0);
+	assert_string_equal(p.name, "b.test");
+	assert_int_equal(p.port, 8);
 }
 
 int main(void)
