@@ -8,17 +8,16 @@
 #include <sys/resource.h>
 #include <sys/statvfs.h>
 #include <sys/timex.h>
-#include <sys/utsname.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
 #include "cmd/config/conf.h"
 #include "cmd/edgectl/edgectl.h"
+#include "cmd/edgectl/kernel_check.h"
 #include "cmd/edgectl/mesh.h"
 #include "cmd/edgectl/port_test.h"
 #include "cmd/config/machine.h"
 #include "edge/forwarder/wanted/facts.h"
-#include "edge/os/kernel_version.h"
 #include "edge/os/run.h"
 #include "edge/os/udp_connect.h"
 #include "gossip/os/file.h"
@@ -98,15 +97,22 @@ static void look_at_conf(struct doctor *d)
 		find(d, GOOD, NULL, "%s and the cluster key are valid", d->path);
 }
 
+static void report_kernel(const struct kernel_finding *f, void *arg)
+{
+	find(arg, f->is_fatal ? BAD : WORTH_A_LOOK, f->advice, "%s", f->text);
+}
+
 static void look_at_kernel(struct doctor *d)
 {
+	if (kernel_check(report_kernel, d))
+		find(d, GOOD, NULL, "the kernel has the features that every node needs");
+}
+
+static void look_at_programs(struct doctor *d)
+{
 	const char *const check[] = {"edgefwd", "--check", "-c", d->path, NULL};
-	struct utsname u;
 	struct err e;
 
-	if (!uname(&u) && kernel_is_too_old(&u))
-		find(d, BAD, "Upgrade to Linux " KERNEL_OLDEST " or newer.", "kernel %s is too old",
-		     u.release);
 	if (geteuid() != 0) {
 		find(d, WORTH_A_LOOK, "Run `sudo edgectl doctor`.",
 		     "the BPF programs and the firewall were not checked, because that requires "
@@ -156,10 +162,10 @@ static void look_at_tools(struct doctor *d)
 	if (!d->has_conf || !d->conf.wireguard_managed)
 		return;
 	if (!output(d, wg))
-		find(d, BAD, "Run `apt install wireguard-tools`.",
+		find(d, BAD, "Install wireguard-tools.",
 		     "the wg program is missing; edgefwd needs it to configure WireGuard peers");
 	if (!output(d, ip))
-		find(d, BAD, "Run `apt install iproute2`.", "the ip program is missing");
+		find(d, BAD, "Install iproute2.", "the ip program is missing");
 }
 
 static void look_at_ipv6(struct doctor *d)
@@ -263,7 +269,7 @@ static void look_at_clock(struct doctor *d)
 	struct timex t = {0};
 
 	if (adjtimex(&t) == TIME_ERROR || (t.status & STA_UNSYNC))
-		find(d, WORTH_A_LOOK, "Run `apt install chrony`.",
+		find(d, WORTH_A_LOOK, "Install a time daemon, such as chrony.",
 		     "the clock is not synchronized; HTTPS checks and join tokens depend on it");
 	else
 		find(d, GOOD, NULL, "the clock is synchronized");
@@ -445,8 +451,27 @@ static void look_at_daemon(struct doctor *d, const char *socket_path)
 	ctl_disconnect(c);
 }
 
+static void look_at_everything(struct doctor *d, const char *socket_path)
+{
+	look_at_conf(d);
+	look_at_kernel(d);
+	look_at_programs(d);
+	look_at_xdp(d);
+	look_at_bpffs(d);
+	look_at_tools(d);
+	look_at_ipv6(d);
+	look_at_mtu(d);
+	look_at_ports(d, socket_path);
+	look_at_routes(d);
+	look_at_clock(d);
+	look_at_disk(d);
+	look_at_limits(d);
+	look_at_daemon(d, socket_path);
+}
+
 struct doctor_options {
 	const char *conf_path;
+	bool is_kernel_only;
 };
 
 static int run_doctor(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit *ret_exit,
@@ -461,19 +486,10 @@ static int run_doctor(const struct ectl_line *l, struct ctl_client *none, enum e
 			    .is_json = l->is_json,
 			    .output = ectl_need(calloc(1, OUTPUT_BYTES)),
 			    .findings = ectl_need(json_array())};
-	look_at_conf(&d);
-	look_at_kernel(&d);
-	look_at_xdp(&d);
-	look_at_bpffs(&d);
-	look_at_tools(&d);
-	look_at_ipv6(&d);
-	look_at_mtu(&d);
-	look_at_ports(&d, l->socket);
-	look_at_routes(&d);
-	look_at_clock(&d);
-	look_at_disk(&d);
-	look_at_limits(&d);
-	look_at_daemon(&d, l->socket);
+	if (o->is_kernel_only)
+		look_at_kernel(&d);
+	else
+		look_at_everything(&d, l->socket);
 	if (d.is_json)
 		ectl_print_json(json_pack("{s:s, s:O}", "worst", level_text[d.worst], "findings",
 					  d.findings));
@@ -491,6 +507,8 @@ const struct ectl_command ectl_doctor_commands[] = {
 	 .example = "edgectl doctor",
 	 .positional = {{"CONFIGURATION", ECTL_OWN(struct doctor_options, conf_path),
 			 .is_optional = true}},
+	 .option = {{"kernel", NULL, "check only the kernel, which needs no configuration",
+		     ECTL_OWN(struct doctor_options, is_kernel_only)}},
 	 .options_bytes = sizeof(struct doctor_options),
 	 .run = run_doctor,
 	 .is_local = true},

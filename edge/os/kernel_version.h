@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/os/kernel_version.h - whether a kernel is new enough; docs/reference/requirements.md has the reason. */
+/* edge/os/kernel_version.h - whether a kernel may have the fault CVE-2023-53338, which no probe can find safely.
+ * A distribution may have corrected an older kernel, so the answer justifies only a warning. */
 #ifndef EDGE_OS_KERNEL_VERSION_H
 #define EDGE_OS_KERNEL_VERSION_H
 

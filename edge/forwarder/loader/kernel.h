@@ -3,7 +3,8 @@
  * distributions take features back and bring them early.
  *
  * This is the one place that decides it: the programs' constants, and how they are attached, follow from struct dp_kernel.
- * Errors    -EPERM not allowed to load programs at all | what the kernel says to the smallest program there is
+ * Errors    -EPERM not allowed to load programs at all | -EOPNOTSUPP the text names a feature that the programs need |
+ *           what the kernel says to the smallest program there is
  * Needs     CAP_BPF, CAP_NET_ADMIN
  */
 #ifndef EDGE_FORWARDER_LOADER_KERNEL_H

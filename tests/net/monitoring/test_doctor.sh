@@ -99,6 +99,24 @@ ok '... but no firewall and no redirected port' count '^bad .* of backend ' 8
 ok 'doctor repeats the problems of status' says 'service empty .IPv4. has no backend'
 for backend in "$own":600{0,1,2} 10.88.1.2:600{0,1}; do on ams-1 edgectl backend rm "dns/$backend" >/dev/null; done
 
+# ---- other kernels
+# The options are those of the requirements page, so that the page and doctor agree.
+grep -o 'CONFIG_[A-Z0-9_]*' docs/reference/requirements.md | sed 's/$/=m/; $a CONFIG_NET=y' >"$LAB_DIR/config"
+kernel_without() { # PATTERN [WRAPPER...]: doctor, on a kernel that lacks the matching options
+	sed -E "s/^(CONFIG_($1))=m/# \1 is not set/" "$LAB_DIR/config" >"$LAB_DIR/other-config"
+	unshare -m sh -ec 'mount -t tmpfs none /boot; cp "$0" "/boot/config-$(uname -r)"
+		if [ -e /proc/config.gz ]; then gzip -f "$0"; mount --bind "$0.gz" /proc/config.gz; fi
+		exec "$@"' "$LAB_DIR/other-config" "${@:2}" "$OUT/edgectl" doctor --kernel >"$LAB_DIR/said" 2>&1
+}
+findings() { is "$(sed -nE 's/^(bad|warn) .*(CONFIG_[A-Z0-9_]+|CVE).*/\1 \2/p' "$LAB_DIR/said" | paste -sd,)" "$1"; }
+ok 'doctor accepts a kernel with the options of the manual' eval 'kernel_without NOTHING && findings ""'
+kernel_without 'DEBUG_INFO_BTF|LWTUNNEL_BPF|NET_CLS_BPF|NET_XGRESS'
+ok '... refuses one that lacks a necessary option' is $? 1
+ok '... and names all that are missing' findings 'bad CONFIG_DEBUG_INFO_BTF,bad CONFIG_NET_CLS_BPF,warn CONFIG_LWTUNNEL_BPF'
+ok '... but none that tcx or wireguard-go replaces' eval 'kernel_without "NET_CLS_BPF|WIREGUARD" && findings ""'
+ok 'an old version with all features causes only a warning' eval 'setarch --uname-2.6 "$OUT/edgectl" doctor --kernel >"$LAB_DIR/said" &&
+	says "^warn .*CVE" && says "^ok .*has the features"'
+
 # ---- programs that the verifier refuses
 # Every "w0 = 0; exit" in the embedded object gets an opcode that does not exist.
 mkdir -p "$LAB_DIR/ams-1/bin"
