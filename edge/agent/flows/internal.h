@@ -6,6 +6,7 @@
 #include "edge/agent/flows/flows.h"
 #include "edge/agent/flows/trend.h"
 #include "edge/agent/ops/ops.h"
+#include "edge/model/traffic_report.h"
 
 struct agent_census {
 	struct census_work *running, *last; /* either may be NULL */
@@ -30,6 +31,24 @@ struct agent_recent {
 	uint32_t datagrams; /* sent, less the allowance of each tick since */
 };
 
+struct agent_traffic {
+	struct traffic_series *series;
+	struct traffic_sender *senders;
+	/* This node's walk through the counters of the backends. */
+	struct traffic_counter *counters;
+	struct traffic_due *due; /* its reports, which are sent when the walk has ended */
+	bool is_walking;
+	uint64_t walk;	   /* how many have begun */
+	size_t next_entry; /* of the routes */
+	/* Packets of this walk: those that local backends have counted, all orphans, and those of services with a local backend. */
+	uint64_t served, orphans, own_orphans;
+	struct traffic_exits {
+		uint64_t from_here, from_others, passed_on;
+	} exits; /* sums of exit reasons, as last read */
+	uint64_t ended_ms;
+	uint32_t span_ms; /* between the ends of the last two walks */
+};
+
 struct agent_drops {
 	struct service_drops *services;
 	uint64_t tick; /* counts from when the maps were opened */
@@ -38,6 +57,7 @@ struct agent_drops {
 struct flows_state {
 	struct agent_drops drops;
 	struct agent_recent recent;
+	struct agent_traffic traffic;
 	struct trend *trends;
 	bool is_guarded; /* some node is judging a change, so a round begins in every tick */
 	struct agent_census census;
@@ -77,6 +97,16 @@ void agent_recent_expire(struct agent *a); /* frees everything if the agent is c
 void agent_recent_dropped(struct agent *a, const char *service, uint32_t flows);
 void agent_recent_packets(struct agent *a, const char *service,
 			  const struct outcome_packets *added);
+
+/* ---- traffic_count.c: this node's traffic reports */
+void agent_traffic_count(struct agent *a, bool is_new_round); /* every second */
+/* Appends as many finished reports as fit. Returns their length. */
+size_t agent_traffic_fill(struct agent *a, uint8_t *buf, size_t cap);
+void agent_traffic_count_close(struct agent *a);
+
+/* ---- traffic.c: the traffic reports of all nodes */
+void agent_traffic_recv(struct agent *a, const struct node_id *sender, struct mp_reader *r);
+void agent_traffic_expire(struct agent *a); /* frees everything if the agent is closing */
 
 /* ---- drops.c */
 void agent_drops_tick(struct agent *a);	  /* every second */

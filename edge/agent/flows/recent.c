@@ -153,12 +153,12 @@ void agent_recent_recv(struct agent *a, const struct node_id *sender, const uint
 		       size_t len)
 {
 	struct outcome_report report;
-	struct mp_reader r;
+	struct mp_reader r, rest;
 
 	if (agent_is_removed(a, sender))
 		return;
 	mp_reader_init(&r, payload, len);
-	while (!outcome_report_read(&r, &report)) {
+	for (rest = r; !outcome_report_read(&r, &report); rest = r) {
 		if (!agent_fact_find(a, NULL, MODEL_KIND_SERVICE, report.service))
 			continue;
 		agent_trend_add(a, sender, &report);
@@ -168,6 +168,7 @@ void agent_recent_recv(struct agent *a, const struct node_id *sender, const uint
 		if (report.token != DP_TOKEN_NONE)
 			add(a, &report, sender);
 	}
+	agent_traffic_recv(a, sender, &rest);
 }
 
 static void forget_oldest_dropped(struct agent_recent *r)
@@ -186,7 +187,10 @@ void agent_recent_expire(struct agent *a)
 
 	while (a->is_closing && a->flows->recent.dropped)
 		forget_oldest_dropped(&a->flows->recent);
+	if (a->is_closing)
+		agent_traffic_count_close(a);
 	a->flows->recent.expired_slice = now;
+	agent_traffic_expire(a);
 	agent_trend_expire(a);
 	HASH_ITER(hh, a->flows->recent.series, s, next)
 	{
@@ -279,6 +283,9 @@ static size_t fill_message(struct agent *a, uint8_t buf[GOSSIP_DIRECT_MAX])
 		used += (size_t)len;
 		n->reported = n->all;
 	}
+	/* The traffic reports come last, because an older release stops reading at the first of them. */
+	if (a->flows->recent.next_slot == DP_LOCAL_MAX)
+		used += agent_traffic_fill(a, buf + used, GOSSIP_DIRECT_MAX - used);
 	return used;
 }
 
@@ -301,15 +308,18 @@ void agent_recent_tick(struct agent *a)
 {
 	struct agent_recent *r = &a->flows->recent;
 	uint64_t pause_ms = a->flows->is_guarded ? 0 : agent_report_round_ms(a);
+	bool is_new_round =
+		r->next_slot == DP_LOCAL_MAX && agent_now_ms(a) - r->round_ms >= pause_ms;
 	uint8_t buf[GOSSIP_DIRECT_MAX];
 
 	if (r->expired_slice != current_slice(a))
 		agent_recent_expire(a);
-	if (r->next_slot == DP_LOCAL_MAX && agent_now_ms(a) - r->round_ms >= pause_ms) {
+	if (is_new_round) {
 		r->next_slot = 0;
 		r->dropped_due = HASH_COUNT(r->dropped);
 		r->round_ms = agent_now_ms(a);
 	}
+	agent_traffic_count(a, is_new_round);
 	r->datagrams -= MIN(r->datagrams, DATAGRAMS_PER_TICK);
 	for (int i = 0; i < MESSAGES_PER_TICK && r->datagrams < DATAGRAMS_PER_TICK; i++) {
 		size_t len = fill_message(a, buf);

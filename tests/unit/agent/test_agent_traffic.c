@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* The packet rates of the whole mesh, from made-up reports, and when they are incomplete. tests/net/monitoring/test_regions.sh tests the counting. */
+#define FAKE_STATE_DIR
+#define FAKE_REGIONS
+#include "edge/agent/flows/internal.h"
+#include "edge/agent/flows/traffic.h"
+#include "edge/agent/regions/regions.h"
+#include "tests/unit/agent/far_region.h"
+
+static struct far nyc;
+
+static void start(struct node *n)
+{
+	node_ready(n);
+	add_dns();
+	nyc = far_region(2);
+	tell("nyc", &nyc, 1);
+	assert_int_equal(agent_world_renew(current->agent), 0);
+}
+
+/* The message begins with an outcome report, like those of a worker. */
+static void report(const struct node_id *from, struct traffic_report r)
+{
+	const struct outcome_report outcomes = {"dns", 7, .added.flows = 1};
+	uint8_t buf[GOSSIP_DIRECT_MAX];
+	int first = outcome_report_encode(&outcomes, buf, sizeof(buf));
+	int len = traffic_report_encode(&r, buf + first, sizeof(buf) - (size_t)first);
+
+	assert_true(len > 0);
+	assert_int_equal(flow_message_decode(buf + first, (size_t)len, &(struct flow_message){0}),
+			 -EBADMSG);
+	agent_flows_recv(current->agent, from, &(struct gossip_addr){0}, buf,
+			 (size_t)first + (size_t)len);
+}
+
+static void take_rate(const struct agent_rate *rate, void *arg)
+{
+	char *text = arg;
+
+	snprintf(text + strlen(text), 256 - strlen(text), "%s>%s %.0f%s; ", rate->from, rate->to,
+		 rate->packets_per_s, rate->relay);
+}
+
+static const char *rates(void)
+{
+	static char text[256];
+
+	text[0] = 0;
+	agent_traffic_rates(current->agent, take_rate, text);
+	return text;
+}
+
+static void test_rates_when_reports_arrive_then_are_steady_sums_that_end(void **state)
+{
+	start(*state);
+	for (int ms = 500; ms <= 90000; ms += 500) {
+		now_ms += 500;
+		if (ms % 2000 == 0) {
+			report(&nyc.id[0],
+			       (struct traffic_report){TRAFFIC_SERVED, "dns", "", 200, 2000});
+			report(&nyc.id[0],
+			       (struct traffic_report){TRAFFIC_SENT, "r1", "", 60, 2000});
+		}
+		if (ms % 2000 == 500)
+			report(&nyc.id[1],
+			       (struct traffic_report){TRAFFIC_SERVED, "dns", "", 40, 2000});
+		if (ms >= 16000)
+			assert_string_equal(rates(), ">dns 120; >nyc 120; nyc>r1 30; ");
+	}
+	now_ms += 14000;
+	assert_string_equal(rates(), "");
+	now_ms += 60000;
+	agent_traffic_expire(current->agent);
+	assert_null(current->agent->flows->traffic.series);
+	assert_null(current->agent->flows->traffic.senders);
+	node_stop(*state);
+}
+
+static void test_rates_when_a_report_is_wrong_then_it_leaves_nothing(void **state)
+{
+	const struct traffic_report wrong[] = {{TRAFFIC_SENT, "<b>", "", 1, 1000},
+					       {TRAFFIC_SENT, "r1", "", 1, 0},
+					       {TRAFFIC_BYPASS, "r1", "", 0, 1000},
+					       {77, "r1", "", 1, 1000}};
+
+	start(*state);
+	for (size_t i = 0; i < sizeof(wrong) / sizeof(*wrong); i++)
+		report(&nyc.id[0], wrong[i]);
+	report(&(struct node_id){{7}}, (struct traffic_report){TRAFFIC_SENT, "r1", "", 1, 1000});
+	assert_null(current->agent->flows->traffic.series);
+	node_stop(*state);
+}
+
+static void test_bypass_when_it_is_not_repeated_then_it_ends(void **state)
+{
+	start(*state);
+	report(&nyc.id[0], (struct traffic_report){TRAFFIC_BYPASS, "sin", "fra-1", 0, 2000});
+	now_ms += 5000;
+	assert_string_equal(rates(), "nyc>sin 0fra-1; ");
+	now_ms += 5000;
+	assert_string_equal(rates(), "");
+	node_stop(*state);
+}
+
+static void test_gap_when_a_node_is_silent_then_says_whether_that_means_zero(void **state)
+{
+	struct route_node far, near;
+	struct agent *a;
+
+	start(*state);
+	a = current->agent;
+	far = near = *agent_world_node(a->world, &nyc.id[0]);
+	near.is_summary = false;
+	assert_int_equal(agent_traffic_gap(a, &far, false), AGENT_GAP_OLDER);
+	assert_int_equal(agent_traffic_gap(a, &near, false), AGENT_GAP_OLDER);
+	a->regions->r[0]->summary->knows_sweeps = true;
+	near.node.capabilities = MODEL_KNOWS_HISTORY;
+	a->opened_ms = now_ms;
+	assert_int_equal(agent_traffic_gap(a, &far, false), AGENT_GAP_STARTING);
+	now_ms += 10000;
+	assert_int_equal(agent_traffic_gap(a, &far, false), AGENT_GAP_NONE);
+	assert_int_equal(agent_traffic_gap(a, &near, false), AGENT_GAP_NONE);
+	assert_int_equal(agent_traffic_gap(a, &far, true), AGENT_GAP_UNHEARD);
+
+	a->cfg.self.is_edge = false;
+	for (uint8_t i = 0; i < SUMMARY_LOWEST; i++)
+		add_member((uint8_t)(i + 2), "r1");
+	assert_int_equal(agent_traffic_gap(a, &far, false), AGENT_GAP_UNLISTED);
+	report(&far.id, (struct traffic_report){TRAFFIC_SENT, "r1", "", 1, 2000});
+	assert_int_equal(agent_traffic_gap(a, &far, true), AGENT_GAP_NONE);
+	far.is_lossy = true;
+	assert_int_equal(agent_traffic_gap(a, &far, false), AGENT_GAP_UNHEARD);
+	near.state = GOSSIP_HEADLESS;
+	assert_int_equal(agent_traffic_gap(a, &near, false), AGENT_GAP_UNHEARD);
+	near.state = GOSSIP_LEFT;
+	assert_int_equal(agent_traffic_gap(a, &near, false), AGENT_GAP_NONE);
+	node_stop(*state);
+}
+
+#define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		CASE(test_rates_when_reports_arrive_then_are_steady_sums_that_end),
+		CASE(test_rates_when_a_report_is_wrong_then_it_leaves_nothing),
+		CASE(test_bypass_when_it_is_not_repeated_then_it_ends),
+		CASE(test_gap_when_a_node_is_silent_then_says_whether_that_means_zero),
+	};
+
+	return cmocka_run_group_tests(tests, setup_net, NULL);
+}
