@@ -32,16 +32,24 @@ static size_t find(const struct regions *g, uint32_t number)
 	return i;
 }
 
-static void add_names(struct regions *g, const struct reach_look *r)
+static void add_name(struct regions *g, const char *name)
 {
-	for (size_t i = 0; i < r->node_count && g->count < REGIONS_SHOWN; i++) {
-		uint32_t number = reach_region_of(r->node[i].region);
+	uint32_t number = reach_region_of(name);
 
-		if (find(g, number) < g->count)
-			continue;
-		g->name[g->count] = r->node[i].region;
-		g->number[g->count++] = number;
-	}
+	if (g->count == REGIONS_SHOWN || find(g, number) < g->count)
+		return;
+	g->name[g->count] = name;
+	g->number[g->count++] = number;
+}
+
+/* A summarised region has no members here, but this region's nodes measure the way to it. */
+static void add_names(struct regions *g, const struct reach_look *r, const struct route_view *v)
+{
+	for (size_t i = 0; i < r->node_count; i++)
+		add_name(g, r->node[i].region);
+	for (size_t i = 0; i < v->node_count; i++)
+		if (v->node[i].is_summary)
+			add_name(g, v->node[i].node.region);
 }
 
 static void add_row(struct regions *g, const struct reach_node *n)
@@ -134,7 +142,7 @@ int ctl_reach(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out
 		free(g.said);
 		return err_set(e, -ENOMEM, "out of memory");
 	}
-	add_names(&g, &r);
+	add_names(&g, &r, l->v.view);
 	for (size_t i = 0; i < r.node_count; i++)
 		if (r.node[i].is_up)
 			add_row(&g, &r.node[i]);

@@ -3,7 +3,7 @@
  *
  * status     {cluster, self: name, region, version, digest: hex of all stored records, problems: [sentence] (problem_output.c),
  *             nodes: [node], regions: [region] (regions.c), services: [service], backends: [backend] (lists.c),
- *             holders: [{vip, segment, mode: "layer2" | "floating", holder: node name, nil = none}],
+ *             overview (overview.c), holders: [{vip, segment, mode: "layer2" | "floating", holder: node name, nil = none}],
  *             store: {is_broken, text, queued, commits},
  *             forwarder: {is_up, text, has_metadata: XDP can tell TC its verdict, is_ready, routes_ms, compute_us, compute_us_max, version}, gossip, loop (stats.c)}
  * node.list  {nodes: [node]}
@@ -14,7 +14,7 @@
 #include <sodium.h>
 #include <string.h>
 
-#include "cmd/control/internal.h"
+#include "cmd/control/overview.h"
 
 /* ---- nodes */
 
@@ -228,6 +228,7 @@ static void put_totals(const struct ctl_look *l, struct ctl_out *o)
 
 int ctl_status(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o, struct err *e)
 {
+	const struct problem_list *problems = agent_problems(l->cfg->agent);
 	uint8_t digest[16];
 	char text[2 * sizeof(digest) + 1];
 
@@ -240,7 +241,8 @@ int ctl_status(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 	ctl_key_text(o, "version", l->cfg->version ? l->cfg->version : "");
 	ctl_key_uint(o, "protocol", gossip_core_version(l->cfg->core, NULL));
 	ctl_key_text(o, "digest", text);
-	ctl_put_problem_list(l, agent_problems(l->cfg->agent), o);
+	ctl_put_problem_list(l, problems, o);
+	ctl_put_overview(l, problems, o);
 	ctl_put_nodes(l, NULL, o);
 	ctl_put_regions(l, o);
 	ctl_put_services(l, ctl_look_service_limit(l, a), o);

@@ -143,8 +143,10 @@ void ectl_show_text(const msgpack_object *r); /* {text} of a change */
 struct ectl_table;
 /* So many columns a line at most, if not 0: texts of columns that may be cut are. */
 extern size_t ectl_table_room;
-/* heads: column titles, NULL ends; one that begins with '>' is right-aligned, one with '~' may be cut. */
+/* heads: column titles, NULL ends; one that begins with '>' is right-aligned, one with '~' may be cut. A column with '?'
+ * is left out if it has no values, or to make room. */
 struct ectl_table *ectl_table_new(const char *const *heads);
+/* An empty text is printed as "-", and a single blank leaves the cell empty. */
 void ectl_cell(struct ectl_table *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void ectl_group(struct ectl_table *t,
 		const char *title); /* a line of its own, before the next row */
@@ -154,7 +156,10 @@ void ectl_line(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 void ectl_lines(const msgpack_object *map, const char *key,
 		const char *prefix); /* a list of texts */
 
-/* The same on standard error. */
+/* Prints `lead` and the text, wrapped at ectl_table_room. Further lines are indented like the text. Backquoted commands stay whole. */
+void ectl_paragraph(const char *lead, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+
+/* As ectl_line(), on standard error. */
 void ectl_error_line(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 /* "" for one and "s" for any other count. */
 const char *ectl_plural(uint64_t count);
@@ -186,6 +191,9 @@ void ectl_outcomes_add(struct ectl_outcomes *list, const msgpack_object *item,
 void ectl_outcomes_add_all(struct ectl_outcomes *list, const msgpack_object *r, const char *key,
 			   const char *name_key);
 void ectl_outcomes_print(struct ectl_outcomes *list); /* and frees the rows */
+/* The share of the flows under this key. It is rounded down, so that 100 % means all. */
+void ectl_share_cell(struct ectl_table *t, const msgpack_object *outcomes, const char *key);
+void ectl_time_cell(struct ectl_table *t, uint64_t us); /* 0 = no sample */
 /* The table of a result's services and backends. */
 void ectl_show_outcomes(const msgpack_object *r, const char *service_key, size_t busiest);
 
@@ -224,6 +232,7 @@ void ectl_warn_unheard(const msgpack_object *r); /* if the result lists such nod
 bool ectl_is_typed(const struct ectl_line *l);
 /* Was the terminal opened for this command only, as by `ssh -t HOST edgectl ...`? Always false with --json. */
 bool ectl_owns_terminal(const struct ectl_line *l);
+size_t ectl_terminal_columns(void); /* of standard output; 80 if they are unknown */
 /* Asks on standard error and reads the reply. The default is no. */
 bool ectl_says_yes(const char *question);
 

@@ -5,8 +5,7 @@
 
 #include "cmd/edgectl/edgectl.h"
 
-/* Rounds down, so that 100 % means all. */
-static void put_share(struct ectl_table *t, const msgpack_object *outcomes, const char *key)
+void ectl_share_cell(struct ectl_table *t, const msgpack_object *outcomes, const char *key)
 {
 	uint64_t flows = ectl_uint(outcomes, "flows");
 	uint64_t permille = flows ? 1000 * ectl_uint(outcomes, key) / flows : 0;
@@ -17,7 +16,7 @@ static void put_share(struct ectl_table *t, const msgpack_object *outcomes, cons
 		ectl_cell(t, "-");
 }
 
-static void put_time(struct ectl_table *t, uint64_t us)
+void ectl_time_cell(struct ectl_table *t, uint64_t us)
 {
 	if (!us)
 		ectl_cell(t, "-");
@@ -44,10 +43,10 @@ void ectl_outcomes_add(struct ectl_outcomes *list, const msgpack_object *item, c
 	json_object_set_new(list->names, name, json_true());
 	ectl_cell(list->table, "%s", name);
 	ectl_cell(list->table, "%llu", ectl_uint(outcomes, "flows"));
-	put_share(list->table, outcomes, "answered");
-	put_share(list->table, outcomes, "refused");
-	put_time(list->table, ectl_uint(outcomes, "p50_us"));
-	put_time(list->table, ectl_uint(outcomes, "p99_us"));
+	ectl_share_cell(list->table, outcomes, "answered");
+	ectl_share_cell(list->table, outcomes, "refused");
+	ectl_time_cell(list->table, ectl_uint(outcomes, "p50_us"));
+	ectl_time_cell(list->table, ectl_uint(outcomes, "p99_us"));
 }
 
 static int by_flows(const void *x, const void *y)

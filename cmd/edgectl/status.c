@@ -1,12 +1,18 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
-#include "cmd/edgectl/edgectl.h"
+#include "cmd/edgectl/overview.h"
 
 #define STATUS_COLUMNS 100 /* of a line, without --wide */
 #define STATUS_ROWS 150	   /* of all lists; a larger mesh is summarised, except with --wide */
 #define SHORT_ROWS 30	   /* a list of this length is shown even in a summary */
+
+struct status_options {
+	bool is_brief;
+};
 
 /* The length of a list, including the items that edged has left out. */
 static size_t total(const msgpack_object *r, const char *key)
@@ -180,8 +186,6 @@ static void show_holders(const msgpack_object *r)
 	char text[ECTL_TEXT_MAX];
 	struct ectl_table *t;
 
-	if (!has_room(r, "holders", "status --wide"))
-		return;
 	t = ectl_table_new(heads);
 	for (size_t i = 0; i < ectl_count(r, "holders"); i++)
 		for (size_t k = 0; k < sizeof(keys) / sizeof(keys[0]); k++)
@@ -331,7 +335,8 @@ static void show(const msgpack_object *r)
 		ectl_show_services(r, "");
 		putchar('\n');
 	}
-	show_holders(r);
+	if (has_room(r, "holders", "status --wide"))
+		show_holders(r);
 	show_bgp(r);
 	if (has_room(r, "backends", "backend list [SERVICE]")) {
 		ectl_show_backends(r, "");
@@ -341,6 +346,18 @@ static void show(const msgpack_object *r)
 		show_health(ectl_get(r, "totals"));
 	}
 	show_here(r);
+}
+
+static void show_brief(const msgpack_object *r)
+{
+	overview_show(r);
+	if (total(r, "holders") > SHORT_ROWS)
+		printf("%zu holders of VIPs are not listed\n\n", total(r, "holders"));
+	else if (total(r, "holders"))
+		show_holders(r);
+	ectl_show_versions(r);
+	show_forwarder_version(r);
+	ectl_paragraph("", "`edgectl status --wide` lists all nodes and backends.");
 }
 
 /* The worst problem stands for all. */
@@ -361,11 +378,35 @@ static void check_line(const msgpack_object *r, char *buf, size_t cap)
 
 static int limit_backends(struct ectl_line *l, struct err *e)
 {
-	(void)e;
+	const struct status_options *o = l->options;
+
+	if (o->is_brief && l->is_wide)
+		return err_set(e, -EINVAL, "use either --brief or --wide");
 	l->args.limit = STATUS_ROWS;
 	if (!l->is_json && !l->is_wide)
 		l->args.has |= CTL_BIT(limit);
 	return 0;
+}
+
+static int run_brief(const struct ectl_line *l, struct ctl_client *c, struct err *e)
+{
+	const msgpack_object *result;
+	int rc = ectl_call(c, "status", &l->args, &result, e);
+
+	if (rc)
+		return rc;
+	if (ectl_has(result, "overview"))
+		show_brief(result);
+	else /* an older edged */
+		show(result);
+	return 0;
+}
+
+static bool is_brief(const struct ectl_line *l)
+{
+	const struct status_options *o = l->options;
+
+	return !l->is_json && !l->is_wide && (o->is_brief || isatty(STDOUT_FILENO));
 }
 
 static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
@@ -375,6 +416,8 @@ static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 	char line[512];
 	int rc;
 
+	if (!l->is_check && !l->is_nagios && is_brief(l))
+		return run_brief(l, c, e);
 	if (!l->is_check && !l->is_nagios)
 		return (l->is_wide ? ectl_ask_counted : ectl_ask_once)(l, c, ret_exit, e);
 	rc = ectl_brief_status(c, &result, e);
@@ -400,9 +443,22 @@ static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 const struct ectl_command ectl_status_commands[] = {
 	{.noun = "status",
 	 .method = "status",
-	 .help = "Show the whole mesh: problems, nodes, services and backends.",
+	 .help = "Show the whole mesh: problems, regions, services and traffic.",
+	 .details = "At a terminal, each region and each service has one line. With --wide, or in "
+		    "a pipe, all nodes and backends are listed.\n"
+		    "NODES\talive, of all nodes\n"
+		    "BACKENDS\tusable, of all backends\n"
+		    "BGP\tedges that announce their VIPs, of all edges\n"
+		    "IN/S\tpackets per second from clients that enter in the region\n"
+		    "SERVED/S\tpackets per second from clients that reach the backends\n"
+		    "RTT\tround trip from this node, whose region has a *\n"
+		    "SENDS TO\tthe other region that serves most of what enters\n"
+		    "NEW FLOWS\tin the last minute, like ANSWERED and P99 (the reply time)",
 	 .example = "edgectl status",
+	 .options_bytes = sizeof(struct status_options),
 	 .option = {ECTL_WIDE,
+		    {"brief", NULL, "print what a terminal gets, also in a pipe",
+		     ECTL_OWN(struct status_options, is_brief)},
 		    {"check", NULL,
 		     "print one line for a monitoring system; exit with 0 if all is healthy, 1 if "
 		     "there are problems, 3 if edged does not respond",

@@ -23,6 +23,7 @@ struct cell {
 struct ectl_table {
 	const char *const *heads;
 	size_t columns, width[ECTL_COLUMNS_MAX];
+	bool is_left_out[ECTL_COLUMNS_MAX];
 	struct cell *cell;
 	size_t count, cap;
 };
@@ -68,7 +69,14 @@ static size_t make_harmless(char *text)
 
 static const char *title(const char *head)
 {
-	return head + strspn(head, ">~");
+	return head + strspn(head, ">~?");
+}
+
+static bool has_mark(const struct ectl_table *t, size_t column, char mark)
+{
+	const char *head = t->heads[column];
+
+	return memchr(head, mark, (size_t)(title(head) - head));
 }
 
 struct ectl_table *ectl_table_new(const char *const *heads)
@@ -123,45 +131,65 @@ static int bytes_of(const char *text, size_t width)
 	return (int)(p - text);
 }
 
-static void put(const struct ectl_table *t, size_t column, const char *text, size_t width)
+/* `blanks` are owed from earlier cells. They are printed only before a text, so that no line ends with any. */
+static void put(const struct ectl_table *t, size_t column, const char *text, size_t width,
+		size_t *blanks)
 {
-	bool is_right = t->heads[column][0] == '>', is_last = column + 1 == t->columns;
-	bool is_cut = width > t->width[column];
+	bool is_right = has_mark(t, column, '>'), is_cut = width > t->width[column];
 	size_t gap = is_cut ? 0 : t->width[column] - width;
 
+	if (t->is_left_out[column])
+		return;
+	if (!strcmp(text, " ")) {
+		*blanks += t->width[column] + 2;
+		return;
+	}
+	printf("%*s", (int)(*blanks + (is_right ? gap : 0)), "");
 	if (is_cut)
 		printf("%.*s" CUT, bytes_of(text, t->width[column] - strlen(CUT)), text);
 	else
-		printf("%*s%s", is_right ? (int)gap : 0, "", text);
-	if (!is_last)
-		printf("%*s", (int)((is_right ? 0 : gap) + 2), "");
+		fputs(text, stdout);
+	*blanks = (is_right ? 0 : gap) + 2;
 }
 
-/* The widest of those that may be cut give way. */
+/* Optional columns give way first, from the right, and then the widest of those that may be cut. */
 static void fit(struct ectl_table *t, size_t indent)
 {
 	for (;;) {
-		size_t total = indent + 2 * (t->columns - 1), widest = NONE;
+		size_t total = indent, widest = NONE, optional = NONE;
 
 		for (size_t k = 0; k < t->columns; k++) {
-			total += t->width[k];
-			if (t->heads[k][0] == '~' && t->width[k] > CUT_MIN &&
+			if (t->is_left_out[k])
+				continue;
+			total += t->width[k] + (k ? 2 : 0);
+			if (has_mark(t, k, '?'))
+				optional = k;
+			if (has_mark(t, k, '~') && t->width[k] > CUT_MIN &&
 			    (widest == NONE || t->width[k] > t->width[widest]))
 				widest = k;
 		}
-		if (!ectl_table_room || total <= ectl_table_room || widest == NONE)
+		if (!ectl_table_room || total <= ectl_table_room)
 			return;
-		t->width[widest]--;
+		if (optional != NONE)
+			t->is_left_out[optional] = true;
+		else if (widest != NONE)
+			t->width[widest]--;
+		else
+			return;
 	}
 }
 
 void ectl_table_print(struct ectl_table *t, const char *indent)
 {
-	size_t column = 0;
+	size_t column = 0, blanks = 0;
 
+	for (size_t k = 0; k < t->columns; k++)
+		t->is_left_out[k] = has_mark(t, k, '?');
 	for (size_t i = 0; i < t->count; i++) {
 		if (t->cell[i].is_group)
 			continue;
+		if (t->cell[i].text[strspn(t->cell[i].text, "- ")])
+			t->is_left_out[column] = false;
 		if (t->cell[i].width > t->width[column])
 			t->width[column] = t->cell[i].width;
 		column = column + 1 < t->columns ? column + 1 : 0;
@@ -169,7 +197,7 @@ void ectl_table_print(struct ectl_table *t, const char *indent)
 	fit(t, strlen(indent));
 	fputs(indent, stdout);
 	for (size_t k = 0; k < t->columns; k++)
-		put(t, k, title(t->heads[k]), strlen(title(t->heads[k])));
+		put(t, k, title(t->heads[k]), strlen(title(t->heads[k])), &blanks);
 	putchar('\n');
 	column = 0;
 	for (size_t i = 0; i < t->count; i++) {
@@ -179,9 +207,11 @@ void ectl_table_print(struct ectl_table *t, const char *indent)
 			printf("%.*s%s\n", (int)(strlen(indent) / 2), indent, c->text);
 			continue;
 		}
-		if (column == 0)
+		if (column == 0) {
 			fputs(indent, stdout);
-		put(t, column, c->text, c->width);
+			blanks = 0;
+		}
+		put(t, column, c->text, c->width, &blanks);
 		column = column + 1 < t->columns ? column + 1 : 0;
 		if (column == 0)
 			putchar('\n');
@@ -209,6 +239,44 @@ void ectl_line(const char *fmt, ...)
 	va_start(ap, fmt);
 	print_line(stdout, fmt, ap);
 	va_end(ap);
+}
+
+/* The bytes up to the next blank that is outside backquotes. */
+static size_t word_bytes(const char *text)
+{
+	size_t len = 0;
+
+	for (; text[len] && text[len] != ' '; len++) {
+		const char *closing = text[len] == '`' ? strchr(text + len + 1, '`') : NULL;
+
+		if (closing)
+			len = (size_t)(closing - text);
+	}
+	return len;
+}
+
+void ectl_paragraph(const char *lead, const char *fmt, ...)
+{
+	size_t indent = strlen(lead), column = indent;
+	char text[CELL_MAX];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	(void)make_harmless(text);
+	fputs(lead, stdout);
+	for (const char *word = text; *word; word += strspn(word, " ")) {
+		size_t len = word_bytes(word);
+
+		if (column > indent && ectl_table_room && column + 1 + len > ectl_table_room) {
+			printf("\n%*s", (int)indent, "");
+			column = indent;
+		}
+		column += (size_t)printf("%s%.*s", column > indent ? " " : "", (int)len, word);
+		word += len;
+	}
+	putchar('\n');
 }
 
 void ectl_error_line(const char *fmt, ...)

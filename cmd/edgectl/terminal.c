@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <termios.h>
 #include <unistd.h>
 
@@ -104,6 +105,13 @@ bool ectl_is_typed(const struct ectl_line *l)
 bool ectl_owns_terminal(const struct ectl_line *l)
 {
 	return is_on_terminal(l) && tcgetsid(STDIN_FILENO) == getpid();
+}
+
+size_t ectl_terminal_columns(void)
+{
+	struct winsize size;
+
+	return !ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) && size.ws_col ? size.ws_col : 80;
 }
 
 bool ectl_says_yes(const char *question)

@@ -206,7 +206,7 @@ for r in fra nyc; do
 done
 
 title 'edgectl status'
-lab_ctl fra-1 status | show
+lab_ctl fra-1 status --brief | show
 
 title 'A backend dies'
 kill_and_measure c-fra fra-1
@@ -221,13 +221,14 @@ point 'client in fra asks the DNS server, answered by' taken_over whoami_dns c-f
 point 'client in fra asks the udp echo, answered by' taken_over whoami_echo c-fra
 
 title 'edgectl status, again'
-lab_ctl sin-1 status | show
+lab_ctl sin-1 status --brief | show
 
 title 'edged and edgefwd killed with -9, on nyc-1 and nyc-2, under 500 queries a second'
 point 'client in nyc' daemons_killed
 point 'started again; client in nyc asks, answered by' daemons_back
 
 title "To try next$([ $once -eq 0 ] || echo ', in a second shell while it is up: make demo, without --once')"
+say "$OUT/edgectl --socket $LAB_DIR/fra-1/edged.sock status"
 say "$OUT/edgectl --socket $LAB_DIR/fra-1/edged.sock route show dns"
 say "$OUT/edgectl --socket $LAB_DIR/fra-1/edged.sock stats"
 say "$OUT/edgectl --socket $LAB_DIR/nyc-2/edged.sock backend drain nyc-2/dns/$(lab_addr4 nyc-2):5353 --reason try"

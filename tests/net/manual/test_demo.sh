@@ -45,7 +45,7 @@ for r in fra nyc sin; do
 done
 ok "nginx saw the client's address" told 'nginx: .* 192\.0\.2\.18 '
 ok "the echo on a wildcard socket saw it too" told 'udp echo, .* 192\.0\.2\.18 '
-ok 'status: everybody alive' told '6 nodes: 6 alive'
+ok 'status: everybody alive' told '\| \(all\) +6/6 +19/19 '
 ok 'a backend killed: losses counted' told 'lost: [0-9]+ of [0-9]+ queries'
 ok 'a backend killed: time measured' told '[0-9]+ ms after the kill all queries were answered again'
 for app in nginx 'the DNS server' 'the udp echo'; do
@@ -53,8 +53,9 @@ for app in nginx 'the DNS server' 'the udp echo'; do
 done
 ok 'status: says what fails' told 'backend fra-1/dns/.* is failing'
 ok 'daemons killed: nothing lost' told ' sent, 0 lost'
-fits() { ! sed -n '/edgectl status/,/gossip:/s/^   | //p' "$story" | grep -v ' ! ' | awk 'length > 100' | grep .; }
-ok 'status: 100 columns are enough' fits
+fits() { ! sed -n 's/^   | //p' "$story" | awk 'length > 80' | grep .; }
+ok 'status: 80 columns are enough' fits
+ok 'status: a healthy mesh fits 24 lines' [ "$(sed -n '/^== edgectl status$/,/^== A/p' "$story" | grep -c '^   |')" -le 24 ]
 failures() { ! grep -n FAILED "$story"; }
 ok 'nothing says FAILED' failures
 

@@ -40,9 +40,13 @@ ok '... and the services' has_metric 'edge_metrics_left_out{what="services"} 45'
 ok 'each exported item has its counters' is "$(get metrics | grep -cE '^edge_(backend_flows|(backend|service)_packets_total)\{')" 768
 ok 'a local backend with traffic keeps its outcomes' soon has_metric 'edge_backend_new_flows_total{service="zz".*'
 
+counts_traffic() { udp_whoami c $VIP 7 && ctl --json status | jq -e '.overview.services.zz > 0'; }
+ok 'the packets of the last of all backends are counted' soon counts_traffic
 ok 'status fits a screen' test "$(ctl status | wc -l)" -lt 40
 ok '... with the problem, the node and a summary' like "$(ctl status | tr -s ' ')" \
 	"*zz/$ADDR:5301 is failing*NODE*301 services are not listed*2102 backends are not listed*passing 2101 0*failing 0 1*"
+ok 'the overview keeps the service with a problem, and counts the rest' like "$(ctl status --brief | tr -s ' ')" \
+	'1 problem *fra \* degraded 1/1 2101/2102 *SERVICE*?zz *1/2 *and 281 more: *'
 ok 'status --wide lists everything' test "$(ctl status --wide | wc -l)" -gt 2400
 ok '... and so does the JSON' json_is '[(.backends, .services | length), .totals]' '[2102,301,null]' ctl --json status
 ok 'the page has the failing backend first, and counts the rest' \

@@ -25,12 +25,26 @@ int agent_flows_count(struct agent *a, const struct agent_flows_request *request
 	return 0;
 }
 
-/* The fake mesh has no traffic. tests/net/monitoring/test_outcomes.sh tests the figures. */
+/* The fake mesh has no flows. tests/net/monitoring/test_outcomes.sh tests the figures. */
 struct agent_figures agent_recent(const struct agent *a, const char *service,
 				  const struct node_id *node, uint32_t token)
 {
 	(void)a, (void)service, (void)node, (void)token;
 	return (struct agent_figures){0};
+}
+
+void agent_traffic_rates(const struct agent *a, agent_rate_cb cb, void *arg)
+{
+	(void)a;
+	for (size_t i = 0; i < sizeof(fake.rate) / sizeof(*fake.rate) && fake.rate[i].to; i++)
+		cb(&fake.rate[i], arg);
+}
+
+enum agent_gap agent_traffic_gap(const struct agent *a, const struct route_node *n,
+				 bool is_path_broken)
+{
+	(void)a;
+	return is_path_broken ? AGENT_GAP_UNHEARD : fake.gap[n - fake.node];
 }
 
 bool agent_history(const struct agent *a, const char *service,

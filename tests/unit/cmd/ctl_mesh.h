@@ -21,6 +21,7 @@
 #include <cmocka.h>
 
 #include "cmd/control/internal.h"
+#include "edge/agent/flows/traffic.h"
 #include "edge/plan/plan.h"
 #include "gossip/core/connectivity/reach.h"
 
@@ -50,6 +51,8 @@ struct fake {
 	struct dp_fds fds;
 	bool has_maps, lacks_meta, is_stopping;
 	const char *fwd_version;
+	struct agent_rate rate[8]; /* the first without `to` ends the list */
+	enum agent_gap gap[4];	   /* by node */
 	/* what it was asked to do */
 	enum fake_answer answer;
 	int status;
