@@ -124,7 +124,7 @@ $(OUT)/version: FORCE
 
 # The schema and the status page are embedded, not compiled.
 $(OUT)/store/migrate.o: $(wildcard store/schema/*.sql)
-$(OUT)/cmd/monitor/http.o: cmd/monitor/page.html
+$(OUT)/cmd/monitor/http.o: $(wildcard cmd/monitor/page/*)
 
 $(OUT)/%.bpf.o: %.bpf.c Makefile
 	$(call say,BPF,$<)

@@ -15,12 +15,31 @@
 #define AGE_MS_MAX 10000u
 #define SHARE 20u /* an answer serves so many times as long as it took to make */
 
-/* The page is embedded as it is. */
+/* The page is one document with one style sheet and one script, so that its policy can name them by their hashes. */
+#define PAGE_FILE(name) "\t.incbin \"cmd/monitor/page/" name "\"\n"
+#define PAGE_TEXT(text) "\t.ascii \"" text "\"\n"
+/* clang-format off */
 __asm__(".pushsection .rodata\n"
 	"\t.global monitor_page\nmonitor_page:\n"
-	"\t.incbin \"cmd/monitor/page.html\"\n"
+	PAGE_FILE("head.html")
+	PAGE_TEXT("<style>")
+	PAGE_FILE("page.css")
+	PAGE_FILE("regions.css")
+	PAGE_TEXT("</style>")
+	PAGE_FILE("body.html")
+	PAGE_TEXT("<script>")
+	PAGE_FILE("common.js")
+	PAGE_FILE("figures.js")
+	PAGE_FILE("regions.js")
+	PAGE_FILE("ribbons.js")
+	PAGE_FILE("services.js")
+	PAGE_FILE("nodes.js")
+	PAGE_FILE("events.js")
+	PAGE_FILE("main.js")
+	PAGE_TEXT("</script></html>")
 	"\t.byte 0\n"
 	"\t.popsection\n");
+/* clang-format on */
 extern const char monitor_page[];
 
 static struct MHD_Daemon *server;

@@ -124,8 +124,9 @@ json_t *view_make(const json_t *status, const json_t *stats, const json_t *reach
 		      "changed_ms", "is_usable", "use", "is_draining", "is_overridden", "checked",
 		      "flows", "container", "tied_to", "share", "outcomes")},
 	};
-	json_t *view = pick(status, KEYS("cluster", "self", "region", "version", "problems",
-					 "problem_list", "store", "forwarder", "loop", "regions"));
+	json_t *view = pick(status,
+			    KEYS("cluster", "self", "region", "version", "problems", "problem_list",
+				 "store", "forwarder", "loop", "regions", "overview"));
 	json_t *more = json_object();
 	bool is_whole = view && !json_object_set_new(view, "more", more);
 

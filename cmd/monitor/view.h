@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* cmd/monitor/view.h - what the status page shows, from what edged says: /status.json. PURE.
  *
- * view  {cluster, self, region, version, problems, problem_list, store, forwarder, loop, nodes, regions, services, backends,
+ * view  {cluster, self, region, version, problems, problem_list, store, forwarder, loop, nodes, regions, overview, services, backends,
  *        more: {nodes, services, backends: that are left out}, reach, stats: {now_ms, is_forwarding, text, reasons, services, backends}}
  * Fields are those of docs/reference/json.md, *Control socket*; those that are nil, false, 0 or "" are left out, and so are those that the
  * page does not show; `flows` is left out only if it is unknown. What needs a look comes first, so that it is not what a limit leaves out.

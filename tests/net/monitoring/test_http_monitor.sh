@@ -66,8 +66,9 @@ check() { # EXIT_CODE PATTERN NODE
 start 1
 ok 'the monitor answers' lab_wait 'figures' 20 metric 'edge_node_info{cluster="eagm",node="n1",region="r1"} 1'
 ok 'with what edged says' metric 'edge_nodes{region="r1",state="alive"} 1'
+has_all_parts() { ! grep -vxFf <(sed -E 's,</?(style|script)>,,g' "$dir/page") cmd/monitor/page/*; }
 page() {
-	get -D "$dir/head" $url/ >"$dir/page" && cmp "$dir/page" cmd/monitor/page.html && grep -qi '^cache-control: no-store' "$dir/head" &&
+	get -D "$dir/head" $url/ >"$dir/page" && has_all_parts && grep -qi '^cache-control: no-store' "$dir/head" &&
 		grep -qi '^x-content-type-options: nosniff' "$dir/head" &&
 		grep -qi "^content-security-policy: default-src 'none'; script-src 'sha256-" "$dir/head"
 }
