@@ -78,9 +78,10 @@ enum gossip_input_kind {
 	GOSSIP_IN_LOAD_SUMMARY, /* what: summary; buf: its value */
 	GOSSIP_IN_SET_FORWARDER,
 	GOSSIP_IN_SET_REGION_GONE, /* key: its name */
-	GOSSIP_IN_SET_PATH	   /* what: the path; buf: the member's id */
+	GOSSIP_IN_SET_PATH,	   /* what: the path; buf: the member's id */
+	GOSSIP_IN_SET_UNSAVED
 };
-#define GOSSIP_IN_LAST GOSSIP_IN_SET_PATH
+#define GOSSIP_IN_LAST GOSSIP_IN_SET_UNSAVED
 struct gossip_input {
 	enum gossip_input_kind kind;
 	uint64_t now_ms, number; /* number: via, error, record kind, generation, count of items */
@@ -156,6 +157,8 @@ int gossip_core_join(struct gossip_core *c, uint64_t now_ms, const struct gossip
 
 /* Whether packets may be sent to this node. It stands in the card, so nobody learns that the node lives without learning this. */
 void gossip_core_set_forwarder(struct gossip_core *c, uint64_t now_ms, bool has_forwarder);
+/* Whether the caller fails to store records. A restart would then bring back deleted ones, so the node confirms no tombstone. */
+void gossip_core_set_unsaved(struct gossip_core *c, bool is_unsaved);
 
 /* What the caller's prober has measured on the data path to a member. */
 struct gossip_path {

@@ -144,6 +144,14 @@ void gossip_core_set_forwarder(struct gossip_core *c, uint64_t now_ms, bool has_
 	member_renew_self(c, true);
 }
 
+void gossip_core_set_unsaved(struct gossip_core *c, bool is_unsaved)
+{
+	if (c->records->is_unsaved == is_unsaved)
+		return;
+	core_told(c, &(struct gossip_input){.kind = GOSSIP_IN_SET_UNSAVED, .number = is_unsaved});
+	c->records->is_unsaved = is_unsaved;
+}
+
 bool gossip_core_set_path(struct gossip_core *c, uint64_t now_ms, const struct node_id *id,
 			  const struct gossip_path *path)
 {

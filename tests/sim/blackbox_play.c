@@ -326,6 +326,9 @@ static int feed(struct play *p, const struct entry *x, const struct gossip_input
 	case GOSSIP_IN_SET_FORWARDER:
 		gossip_core_set_forwarder(p->core, in->now_ms, in->number != 0);
 		return 0;
+	case GOSSIP_IN_SET_UNSAVED:
+		gossip_core_set_unsaved(p->core, in->number != 0);
+		return 0;
 	case GOSSIP_IN_SET_REGION_GONE:
 		gossip_core_set_region_gone(p->core, in->key, in->number != 0);
 		return 0;

@@ -144,6 +144,9 @@ static void print_step(const struct gossip_core *c, const struct blackbox_step *
 	case GOSSIP_IN_SET_FORWARDER:
 		puts(in->number ? "says that it forwards" : "says that it does not forward");
 		return;
+	case GOSSIP_IN_SET_UNSAVED:
+		puts(in->number ? "cannot store its records" : "stores its records again");
+		return;
 	case GOSSIP_IN_SET_REGION_GONE:
 		printf("takes region %s for %s\n", in->key, in->number ? "gone" : "present");
 		return;

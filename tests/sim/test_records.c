@@ -545,6 +545,26 @@ static void test_shared_when_a_member_is_away_then_tombstones_wait(void **state)
 	sim_free(s);
 }
 
+/* Each node takes a turn, so one of them is the collector. */
+static void test_shared_when_a_member_cannot_store_then_tombstones_wait(void **state)
+{
+	(void)state;
+	for (size_t unsaved = 0; unsaved < 3; unsaved++) {
+		struct sim *s = cluster(3, 12, 0);
+
+		write_shared(s, 2, false);
+		assert_true(sim_run_until(s, sim_is_converged, NULL, 20000) >= 0);
+		gossip_core_set_unsaved(s->node[unsaved].core, true);
+		write_shared(s, 1, true);
+		sim_run(s, 60000);
+		for (size_t i = 0; i < 3; i++)
+			assert_int_equal(tombstones_at(s, i), SHARED_KEYS);
+		gossip_core_set_unsaved(s->node[unsaved].core, false);
+		assert_true(sim_run_until(s, is_collected, NULL, 60000) >= 0);
+		sim_free(s);
+	}
+}
+
 static void test_shared_when_who_is_away_is_removed_then_it_brings_nothing_back(void **state)
 {
 	struct sim *s = cluster(6, 13, 5);
@@ -769,6 +789,7 @@ int main(void)
 		cmocka_unit_test(test_gc_when_a_node_slept_through_it_then_nothing_comes_back),
 		cmocka_unit_test(test_shared_when_all_saw_it_deleted_then_tombstones_go),
 		cmocka_unit_test(test_shared_when_a_member_is_away_then_tombstones_wait),
+		cmocka_unit_test(test_shared_when_a_member_cannot_store_then_tombstones_wait),
 		cmocka_unit_test(
 			test_shared_when_who_is_away_is_removed_then_it_brings_nothing_back),
 		cmocka_unit_test(test_shared_when_too_many_wait_then_no_more_deletions_are_begun),

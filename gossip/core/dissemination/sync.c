@@ -17,10 +17,12 @@
 
 void sync_put_digest(const struct gossip_core *c, struct wire_out *o)
 {
+	/* An equal standing confirms the tombstones, in every release. */
+	uint64_t standing = c->records->is_unsaved ? ~c->records->standing : c->records->standing;
 	uint8_t root[16];
 
 	digest_bytes(&c->records->root, root);
-	wire_put_digest(o, root, c->members->digest, c->records->standing,
+	wire_put_digest(o, root, c->members->digest, standing,
 			c->cfg.has_regions ? &c->dissem->regions_digest : NULL);
 }
 
@@ -79,7 +81,7 @@ static bool is_root(const struct gossip_core *c, const struct wire_msg *msg)
 
 bool sync_is_same(const struct gossip_core *c, const struct wire_msg *msg)
 {
-	return msg->has_digest && msg->has_standing && is_root(c, msg) &&
+	return !c->records->is_unsaved && msg->has_digest && msg->has_standing && is_root(c, msg) &&
 	       msg->members == c->members->digest && msg->standing == c->records->standing &&
 	       msg->has_regions == c->cfg.has_regions &&
 	       (!msg->has_regions || msg->regions_digest == c->dissem->regions_digest);

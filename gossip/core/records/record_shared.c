@@ -395,7 +395,8 @@ bool shared_is_floor_due(struct gossip_core *c)
 	if (c->now_ms < c->records->floor_ms)
 		return false;
 	c->records->floor_ms = c->now_ms + FLOOR_EVERY_MS;
-	return c->records->shared_tombstones > CORE_TOMBSTONES_MAX && !c->records->own->is_removed;
+	return c->records->shared_tombstones > CORE_TOMBSTONES_MAX &&
+	       !c->records->own->is_removed && !c->records->is_unsaved;
 }
 
 struct rec *shared_write_floor(struct gossip_core *c, const struct shared_elsewhere *elsewhere)

@@ -131,6 +131,7 @@ struct records {
 	bool is_head_stale;
 	uint64_t head_ms;
 	bool has_begun;	  /* join was called, the first head may go out */
+	bool is_unsaved;  /* see gossip_core_set_unsaved() */
 	bool has_agreed;  /* with some member on all records, since the start */
 	uint64_t changes; /* rises with each change of a stored record or a watermark */
 	struct news_lists news;

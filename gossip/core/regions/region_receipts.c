@@ -69,7 +69,7 @@ void region_put_receipt(struct gossip_core *c, struct wire_out *o, struct region
 	struct shared_held held;
 
 	if (!s || c->records->shared_tombstones <= CORE_TOMBSTONES_MAX ||
-	    c->records->own->is_removed || c->records->recall.is_on)
+	    c->records->own->is_removed || c->records->recall.is_on || c->records->is_unsaved)
 		return;
 	w.regions = hash_regions(c);
 	(void)shared_held_by_members(c, &held); /* a region may have one node */
