@@ -3,18 +3,22 @@
 #include "gossip/blackbox/blackbox.h"
 
 #include <errno.h>
-#include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "gossip/blackbox/format.h"
+#include "gossip/os/mapped_file.h"
 
 struct blackbox {
 	struct box_head *head;
-	size_t bytes;
+	struct mapped_file file;
+	char path[PATH_MAX];
+	bool has_moved_former; /* the box of the process before this one is out of the way */
 	struct gossip_signer inner;
 	unsigned int at; /* the half that is written */
 	unsigned int since_digest;
@@ -63,7 +67,7 @@ static void give_back(struct blackbox *b)
 	uintptr_t to = ((uintptr_t)base(b) + used) & ~(page - 1);
 
 	/* Refused: then it takes more memory, and nothing else. */
-	if (to > from)
+	if (to > from && mapped_file_is_saved(&b->file))
 		(void)madvise((void *)from, to - from, MADV_DONTNEED);
 	b->kept = used;
 }
@@ -289,56 +293,64 @@ void blackbox_attach(struct blackbox *b, struct gossip_config *cfg)
 
 /* ---- the file */
 
-static int map_file(const char *path, size_t bytes, void **ret_at, struct err *e)
+/* An empty file is that of a process that found the disk full. */
+static int move_former(struct blackbox *b)
 {
-	char old[512];
-	int fd, rc;
+	char old[sizeof(b->path) + sizeof(".old")];
+	struct stat st;
 
-	snprintf(old, sizeof(old), "%s.old", path);
-	if (rename(path, old) && errno != ENOENT)
-		return err_set(e, -errno, "%s: %s", old, strerror(errno));
-	fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
-	if (fd < 0)
-		return err_set(e, -errno, "%s: %s", path, strerror(errno));
-	/* The blocks too: a full disk must not be found out about by a store. */
-	rc = -posix_fallocate(fd, 0, (off_t)bytes);
-	if (!rc) {
-		*ret_at = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-		if (*ret_at == MAP_FAILED)
-			rc = -errno;
-	}
-	close(fd);
-	return rc ? err_set(e, rc, "%s: %s", path, strerror(-rc)) : 0;
+	snprintf(old, sizeof(old), "%s.old", b->path);
+	if (!b->has_moved_former && !lstat(b->path, &st) && st.st_size && rename(b->path, old))
+		return -errno;
+	b->has_moved_former = true;
+	return 0;
+}
+
+static void write_head(struct blackbox *b)
+{
+	b->head->half_bytes = (uint32_t)((b->file.bytes - BOX_HEAD_BYTES) / 2 & ~15ul);
+	b->head->layout = box_layout();
+	b->head->magic = BOX_MAGIC;
 }
 
 int blackbox_open(const char *path, size_t bytes, struct blackbox **ret_box, struct err *e)
 {
 	struct blackbox *b = calloc(1, sizeof(*b));
-	void *at = NULL;
-	int rc;
+	int move_rc, rc;
 
 	if (!b)
 		return err_set(e, -ENOMEM, "out of memory");
-	b->bytes = bytes ? bytes : BLACKBOX_BYTES;
-	if (b->bytes < BLACKBOX_BYTES_MIN)
-		b->bytes = BLACKBOX_BYTES_MIN;
-	rc = map_file(path, b->bytes, &at, e);
-	if (rc) {
+	snprintf(b->path, sizeof(b->path), "%s", path);
+	bytes = bytes ? bytes : BLACKBOX_BYTES;
+	move_rc = move_former(b);
+	rc = mapped_file_open(&b->file, move_rc ? NULL : path,
+			      bytes < BLACKBOX_BYTES_MIN ? BLACKBOX_BYTES_MIN : bytes);
+	if (!b->file.at) {
 		free(b);
-		return rc;
+		return err_set(e, -ENOMEM, "out of memory");
 	}
-	b->head = at;
-	b->head->half_bytes = (uint32_t)((b->bytes - BOX_HEAD_BYTES) / 2 & ~15ul);
-	b->head->layout = box_layout();
-	b->head->magic = BOX_MAGIC;
+	b->head = b->file.at;
+	write_head(b);
 	*ret_box = b;
-	return 0;
+	rc = move_rc ? move_rc : rc;
+	return rc ? err_set(e, rc, "%s: %s", path, strerror(-rc)) : 0;
+}
+
+int blackbox_save(struct blackbox *b)
+{
+	int rc;
+
+	if (mapped_file_is_saved(&b->file))
+		return 0;
+	write_head(b); /* it is lost if the file was truncated */
+	rc = move_former(b);
+	return rc ? rc : mapped_file_save(&b->file, b->path);
 }
 
 void blackbox_close(struct blackbox *b)
 {
 	if (!b)
 		return;
-	munmap(b->head, b->bytes);
+	mapped_file_close(&b->file);
 	free(b);
 }

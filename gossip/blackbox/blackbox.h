@@ -19,10 +19,12 @@
 #define BLACKBOX_BYTES_MIN (1u << 20)
 
 struct blackbox;
-/* bytes: 0 = BLACKBOX_BYTES. */
+/* bytes: 0 = BLACKBOX_BYTES. If the file cannot be written, the error is returned with a box in memory; -ENOMEM: there is none. */
 int blackbox_open(const char *path, size_t bytes, struct blackbox **ret_box, struct err *e);
 /* Before gossip_core_new(): the core signs through the box, and tells it everything. The box outlives the core. */
 void blackbox_attach(struct blackbox *b, struct gossip_config *cfg);
+/* Moves a box that is in memory to its file. Returns 0 if it is there, or a negative errno. */
+int blackbox_save(struct blackbox *b);
 /* NULL-safe. The file stays. */
 void blackbox_close(struct blackbox *b);
 

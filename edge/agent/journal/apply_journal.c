@@ -2,9 +2,10 @@
 #include "edge/agent/journal/apply_journal.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/mp.h"
+#include "gossip/os/mapped_file.h"
 
 #include <errno.h>
-#include <fcntl.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,8 +34,9 @@ struct page {
 struct poison {
 	struct page *page;
 	enum poison_trial trial;
-	bool is_file;
-	bool is_loaded; /* what comes now came from others, or is of this life */
+	struct mapped_file file;
+	char path[PATH_MAX]; /* "" = memory only */
+	bool is_loaded;	     /* what comes now came from others, or is of this life */
 };
 
 static struct page *marked; /* where the signal handler leaves its mark */
@@ -275,51 +277,27 @@ static bool is_sound(const struct page *g)
 	return true;
 }
 
-static int map_file(const char *dir, struct page **ret_page, struct err *e)
+/* What fails here is as good as the page cache is. */
+static void sync_file(const struct poison *p)
 {
-	char path[512];
-	void *at;
-	int fd, rc = 0;
-
-	snprintf(path, sizeof(path), "%s/applying", dir);
-	fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-	if (fd < 0)
-		return err_set(e, -errno, "%s: %s", path, strerror(errno));
-	/* The blocks too: a full disk must not be found out about by a store. */
-	if (ftruncate(fd, sizeof(struct page)))
-		rc = -errno;
-	if (!rc)
-		rc = -posix_fallocate(fd, 0, sizeof(struct page));
-	at = rc ? MAP_FAILED
-		: mmap(NULL, sizeof(struct page), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-	if (!rc && at == MAP_FAILED)
-		rc = -errno;
-	close(fd);
-	if (rc)
-		return err_set(e, rc, "%s: %s", path, strerror(-rc));
-	*ret_page = at;
-	return 0;
+	if (mapped_file_is_saved(&p->file))
+		(void)msync(p->page, sizeof(*p->page), MS_SYNC);
 }
 
 int poison_open(const char *dir, struct poison **ret_poison, struct err *e)
 {
 	struct poison *p = calloc(1, sizeof(*p));
-	void *at;
-	int rc = 0;
+	int rc;
 
 	if (!p)
 		return err_set(e, -ENOMEM, "out of memory");
 	if (dir)
-		rc = map_file(dir, &p->page, e);
-	p->is_file = dir && !rc;
+		snprintf(p->path, sizeof(p->path), "%s/" POISON_FILE, dir);
+	rc = mapped_file_open(&p->file, dir ? p->path : NULL, sizeof(*p->page));
+	p->page = p->file.at;
 	if (!p->page) {
-		at = mmap(NULL, sizeof(struct page), PROT_READ | PROT_WRITE,
-			  MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-		if (at == MAP_FAILED) {
-			free(p);
-			return err_set(e, -ENOMEM, "out of memory");
-		}
-		p->page = at;
+		free(p);
+		return err_set(e, -ENOMEM, "out of memory");
 	}
 	if (!is_sound(p->page)) {
 		memset(p->page, 0, sizeof(*p->page));
@@ -327,11 +305,19 @@ int poison_open(const char *dir, struct poison **ret_poison, struct err *e)
 		p->page->bytes = sizeof(*p->page);
 	}
 	p->trial = judge(p->page);
-	if (p->is_file)
-		/* What fails here is as good as the page cache is. */
-		(void)msync(p->page, sizeof(*p->page), MS_SYNC);
+	sync_file(p);
 	*ret_poison = p;
-	return rc;
+	return rc ? err_set(e, rc, "%s: %s", p->path, strerror(-rc)) : 0;
+}
+
+int poison_save(struct poison *p)
+{
+	if (!p->path[0] || mapped_file_is_saved(&p->file))
+		return 0;
+	/* A truncated file has taken these with it. */
+	p->page->magic = MAGIC;
+	p->page->bytes = sizeof(*p->page);
+	return mapped_file_save(&p->file, p->path);
 }
 
 void poison_close(struct poison *p)
@@ -341,9 +327,8 @@ void poison_close(struct poison *p)
 	if (marked == p->page)
 		marked = NULL;
 	p->page->doing = DOING_NOTHING;
-	if (p->is_file)
-		(void)msync(p->page, sizeof(*p->page), MS_SYNC); /* as above */
-	munmap(p->page, sizeof(*p->page));
+	sync_file(p);
+	mapped_file_close(&p->file);
 	free(p);
 }
 
@@ -355,6 +340,8 @@ static void on_crash(int signum, siginfo_t *info, void *context)
 	struct page *g = marked;
 
 	(void)context;
+	if (mapped_file_take_fault(info))
+		return;
 	if (g && gettid() == marked_thread && (info->si_code > 0 || info->si_pid == getpid()))
 		__atomic_store_n(&g->signal, (uint32_t)signum, __ATOMIC_RELEASE);
 	signal(signum, SIG_DFL);
@@ -639,6 +626,5 @@ void poison_trial_end(struct poison *p, bool has_found)
 	}
 	g->strikes = 0;
 	p->trial = POISON_NO_TRIAL;
-	if (p->is_file)
-		(void)msync(g, sizeof(*g), MS_SYNC); /* as in poison_open() */
+	sync_file(p);
 }

@@ -17,7 +17,7 @@
  *            same under a new number is not tried again, and any other content is
  * Former     the value that was in force goes along, so that it still is after a restart
  * Durable    against the end of the process; what a start decides is written to disk too
- * Errors     without a file all works, and is forgotten with the process
+ * Errors     while the file cannot be written, all works with what it holds, and news is forgotten with the process
  * Limits     POISON_HELD_MAX in quarantine: unreadable ones go first, then the oldest
  * Threads    one; a crash of another thread is not ours
  */
@@ -28,6 +28,7 @@
 #include "gossip/base/err.h"
 #include "gossip/base/record.h"
 
+#define POISON_FILE "applying"
 #define POISON_HELD_MAX 64
 #define POISON_FRESH_MAX 64
 #define POISON_STRIKES 2
@@ -63,6 +64,8 @@ struct poison;
 
 /* dir NULL: memory only. On failure (e says why) *ret_poison is such a one too; -ENOMEM: there is none. */
 int poison_open(const char *dir, struct poison **ret_poison, struct err *e);
+/* Moves a journal that a failure has left in memory to its file. Returns 0 if there is nothing more to do, or a negative errno. */
+int poison_save(struct poison *p);
 void poison_close(struct poison *p); /* in good order: nobody is suspected of that */
 /* From now on SIGSEGV and its like leave their mark before they end the process. */
 void poison_catch(struct poison *p);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include <cmocka.h>
@@ -347,6 +348,49 @@ static void test_open_when_there_is_no_directory_then_memory_serves(void **state
 	poison_close(p);
 }
 
+/* A truncated file raises the same signal as a failed file system. */
+static void test_hold_when_the_file_fails_then_it_goes_on_and_is_saved_again(void **state)
+{
+	struct record r = record("a", "bad");
+	struct poison *p;
+
+	(void)state;
+	assert_int_equal(poison_open(dir, &p, NULL), 0);
+	poison_catch(p);
+	assert_int_equal(truncate(path, 0), 0);
+	poison_hold(p, &r, POISON_DEATH, NULL, 0);
+	assert_int_equal(poison_save(p), 0);
+	poison_close(p);
+	assert_int_equal(poison_open(dir, &p, NULL), 0);
+	assert_true(poison_is_held(p, &r));
+	poison_close(p);
+}
+
+static void test_open_when_the_file_cannot_be_written_then_its_quarantine_holds(void **state)
+{
+	struct record r = record("a", "bad");
+	struct rlimit was, none;
+	struct poison *p;
+	struct stat st;
+	int err;
+
+	(void)state;
+	assert_int_equal(poison_open(dir, &p, NULL), 0);
+	poison_hold(p, &r, POISON_DEATH, NULL, 0);
+	poison_close(p);
+	assert_int_equal(stat(path, &st), 0);
+	assert_int_equal(truncate(path, st.st_size - 1), 0); /* so that it must grow */
+	signal(SIGXFSZ, SIG_IGN);
+	assert_int_equal(getrlimit(RLIMIT_FSIZE, &was), 0);
+	none = (struct rlimit){0, was.rlim_max};
+	assert_int_equal(setrlimit(RLIMIT_FSIZE, &none), 0);
+	err = poison_open(dir, &p, NULL);
+	assert_int_equal(setrlimit(RLIMIT_FSIZE, &was), 0);
+	assert_int_equal(err, -EFBIG);
+	assert_true(poison_is_held(p, &r));
+	poison_close(p);
+}
+
 /* A start at which the store has the version before the one that the last process died of. */
 static struct poison *open_with_older(const char *key)
 {
@@ -409,6 +453,8 @@ int main(void)
 		CASE(test_hold_when_full_then_deaths_push_out_what_cant_be_read),
 		CASE(test_open_when_the_file_is_garbage_then_it_begins_anew),
 		CASE(test_open_when_there_is_no_directory_then_memory_serves),
+		CASE(test_hold_when_the_file_fails_then_it_goes_on_and_is_saved_again),
+		CASE(test_open_when_the_file_cannot_be_written_then_its_quarantine_holds),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
