@@ -65,6 +65,13 @@ int migrate_check(sqlite3 *db, const char *path, struct err *e)
 	return 0;
 }
 
+bool migrate_is_blank(sqlite3 *db)
+{
+	int version = 0;
+
+	return get_int(db, "PRAGMA user_version", &version) == 0 && version == 0;
+}
+
 int migrate_run(sqlite3 *db, const char *path, struct err *e)
 {
 	int version = 0;

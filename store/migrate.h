@@ -11,6 +11,7 @@
 #define STORE_MIGRATE_H
 
 #include <sqlite3.h>
+#include <stdbool.h>
 
 #include "gossip/base/err.h"
 
@@ -23,5 +24,7 @@ int migrate_check(sqlite3 *db, const char *path, struct err *e);
 int migrate_run(sqlite3 *db, const char *path, struct err *e);
 /* Text of step 1..MIGRATE_VERSION, NUL-terminated. */
 const char *migrate_text(int step);
+/* After migrate_check(): was the file created, but never given its tables? */
+bool migrate_is_blank(sqlite3 *db);
 
 #endif

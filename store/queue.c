@@ -154,7 +154,10 @@ static void work_cb(uv_work_t *w)
 	if (r == 0)
 		r = stmt_commit(&s->stmts);
 	if (r < 0) {
-		snprintf(s->batch_text, sizeof(s->batch_text), "%s", sqlite3_errmsg(s->db));
+		snprintf(s->batch_text, sizeof(s->batch_text), "%s",
+			 r == -EBADMSG ? "the disk fails to read it, or it is damaged"
+				       : sqlite3_errmsg(s->db));
+		r = r == -EBADMSG ? -EIO : r; /* SQLite reports a failed read as corruption */
 		stmt_rollback(&s->stmts);
 	}
 out:
@@ -237,6 +240,7 @@ static void after_cb(uv_work_t *w, int status)
 	s->batch_count = 0;
 	s->is_working = false;
 	s->status.rescues = s->rescues;
+	s->status.reopens = s->reopens;
 	kick(s); /* before the callbacks: they may queue more, which must not find the queue between two states */
 	call_waiters(s, &waiters, r);
 }
@@ -326,8 +330,22 @@ void store_queue_close(struct store *s)
 
 /* ---- writes */
 
+/* A batch that is likely to fail will return to the queue. */
+static bool is_full(const struct store *s)
+{
+	return s->waiting_count + (s->status.is_broken ? s->batch_count : 0) >= STORE_QUEUE_MAX;
+}
+
+/* There are only a few settings, and nothing would write them again. */
+static bool has_room(const struct store *s, const struct store_op *op)
+{
+	return !is_full(s) || (s->is_grouping && s->is_group_admitted) ||
+	       op->ident.what == OP_SETTING || op->ident.what == OP_GENERATION;
+}
+
 void store_group_begin(struct store *s)
 {
+	s->is_group_admitted = !is_full(s);
 	s->is_grouping = s->has_group = true;
 }
 
@@ -361,8 +379,7 @@ static int submit(struct store *s, struct store_op *op, store_cb cb, void *arg)
 		return -EINVAL;
 	}
 	HASH_FIND(hh, s->by_ident, &op->ident, sizeof(op->ident), earlier);
-	if ((!earlier && s->waiting_count + s->batch_count >= STORE_QUEUE_MAX) ||
-	    (cb && s->waiter_count >= STORE_QUEUE_MAX)) {
+	if ((!earlier && !has_room(s, op)) || (cb && s->waiter_count >= STORE_QUEUE_MAX)) {
 		s->status.refused++;
 		op_free(op);
 		return -ENOBUFS;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Files, locks and the blocking half; the queue is in queue.c. */
+/* Opening the database, and the blocking half; the queue is in queue.c. */
 #include "store/store_priv.h"
 
 #include <assert.h>
@@ -7,9 +7,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "store/migrate.h"
@@ -17,60 +15,6 @@
 #define BUSY_MS                                                                                    \
 	2000 /* someone looks with sqlite3: readers don't block us in WAL, a stray writer may for a moment */
 #define GENERATION "generation"
-
-/* ---- the directory and its lock */
-
-static int lock_dir(struct store *s, struct err *e)
-{
-	char path[PATH_MAX + 8], text[16] = "";
-	int r;
-
-	if (mkdir(s->dir, 0700) < 0 && errno != EEXIST)
-		return err_set(e, -errno, "%s: cannot create it: %s", s->dir, strerror(errno));
-	snprintf(path, sizeof(path), "%s/lock", s->dir);
-	s->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-	if (s->lock_fd < 0 && errno == EROFS)
-		s->lock_fd = open(
-			path, O_RDONLY | O_CLOEXEC); /* of an earlier run; flock() needs no more */
-	if (s->lock_fd < 0)
-		return err_set(e, -errno, "%s: %s", path, strerror(errno));
-	if (flock(s->lock_fd, LOCK_EX | LOCK_NB) < 0) {
-		r = errno == EWOULDBLOCK ? -EBUSY : -errno;
-		if (r != -EBUSY)
-			return err_set(e, r, "%s: %s", path, strerror(-r));
-		if (pread(s->lock_fd, text, sizeof(text) - 1, 0) <= 0)
-			text[0] = 0;
-		return err_set(e, r, "another edged uses %s (pid %ld)", s->dir,
-			       strtol(text, NULL, 10));
-	}
-	/* The number is for people; the lock itself is what counts. */
-	snprintf(text, sizeof(text), "%ld\n", (long)getpid());
-	if (ftruncate(s->lock_fd, 0) == 0)
-		(void)!pwrite(s->lock_fd, text, strlen(text), 0);
-	return 0;
-}
-
-/* edge.db, with its -wal and -shm, becomes edge.db.bad-N: returns N. */
-static int set_aside(struct store *s, struct err *e)
-{
-	static const char *const suffix[] = {"", "-wal", "-shm"};
-	char to[PATH_MAX + 32], from[PATH_MAX + 8];
-	int n;
-
-	for (n = 1; n < STORE_BAD_MAX; n++) {
-		snprintf(to, sizeof(to), "%s.bad-%d", s->path, n);
-		if (access(to, F_OK) < 0)
-			break;
-	}
-	for (size_t i = 0; i < sizeof(suffix) / sizeof(suffix[0]); i++) {
-		snprintf(from, sizeof(from), "%s%s", s->path, suffix[i]);
-		snprintf(to, sizeof(to), "%s.bad-%d%s", s->path, n, suffix[i]);
-		if (rename(from, to) < 0 && errno != ENOENT)
-			return err_set(e, -errno, "%s: corrupt, and can't be renamed to %s: %s",
-				       from, to, strerror(errno));
-	}
-	return n;
-}
 
 /* ---- the database */
 
@@ -103,34 +47,32 @@ void store_close_db(struct store *s)
 	s->db = NULL;
 }
 
-/* SQLite on a read-only or full disk fails in many ways, some of them with another call's errno: ask the disk itself. */
-static int blame_disk(const struct store *s, int r, struct err *e)
+static int connect_db(struct store *s, const char *name, int flags, struct err *e)
 {
-	struct statvfs v;
-	int disk;
+	flags |= SQLITE_OPEN_FULLMUTEX | SQLITE_OPEN_EXRESCODE;
+	if (sqlite3_open_v2(name, &s->db, flags, NULL) == SQLITE_OK)
+		return 0;
+	return s->db ? err_set(e, stmt_errno(s->db), "%s: %s", s->path, sqlite3_errmsg(s->db))
+		     : err_set(e, -ENOMEM, "%s: out of memory", s->path);
+}
 
-	if (r != -EIO && r != -ENOENT && r != -EROFS && r != -ENOSPC)
-		return r;
-	if (statvfs(s->dir, &v) < 0)
-		return r;
-	disk = v.f_flag & ST_RDONLY ? -EROFS : v.f_bavail == 0 ? -ENOSPC : r;
-	return disk == r ? r : err_set(e, disk, "%s: %s", s->path, strerror(-disk));
+static int prepare(struct store *s, struct err *e)
+{
+	if (stmts_prepare(&s->stmts, s->db) == 0)
+		return 0;
+	/* ours by its header, but the tables are not what they must be */
+	return err_set(e, sqlite3_errcode(s->db) == SQLITE_ERROR ? -EBADMSG : stmt_errno(s->db),
+		       "%s: %s", s->path, sqlite3_errmsg(s->db));
 }
 
 /* On failure nothing is left open. */
 static int open_db(struct store *s, struct err *e)
 {
 	struct stat file;
-	int r = 0;
+	int r = connect_db(s, s->path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, e);
 
-	if (sqlite3_open_v2(s->path, &s->db,
-			    SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_FULLMUTEX |
-				    SQLITE_OPEN_EXRESCODE,
-			    NULL) != SQLITE_OK) {
-		r = s->db ? stmt_errno(s->db) : -ENOMEM;
-		err_set(e, r, "%s: %s", s->path, s->db ? sqlite3_errmsg(s->db) : "out of memory");
+	if (r < 0)
 		goto out;
-	}
 	sqlite3_busy_timeout(s->db, BUSY_MS);
 	r = migrate_check(s->db, s->path, e); /* first: what isn't ours is not touched */
 	if (r == 0 &&
@@ -149,12 +91,8 @@ static int open_db(struct store *s, struct err *e)
 		r = quick_check(s, e);
 	if (r == 0)
 		r = migrate_run(s->db, s->path, e);
-	if (r == 0 && stmts_prepare(&s->stmts, s->db) < 0) {
-		/* ours by its header, but the tables are not what they must be */
-		r = err_set(e,
-			    sqlite3_errcode(s->db) == SQLITE_ERROR ? -EBADMSG : stmt_errno(s->db),
-			    "%s: %s", s->path, sqlite3_errmsg(s->db));
-	}
+	if (r == 0)
+		r = prepare(s, e);
 	if (r == 0 && stat(s->path, &file) == 0) {
 		s->file_dev = file.st_dev;
 		s->file_ino = file.st_ino;
@@ -162,55 +100,105 @@ static int open_db(struct store *s, struct err *e)
 out:
 	if (r < 0) {
 		store_close_db(s);
-		r = blame_disk(s, r, e);
+		r = store_blame_disk(s, r, e);
 	}
 	return r;
 }
 
-/* The disk is full or read-only: read what is there, the write-ahead log too if it can be had. */
+/* Reads the database and its write-ahead log without a write. In exclusive mode, SQLite keeps the log's index on the heap instead of
+ * in edge.db-shm. That mode would create a missing log, and "immutable" would ignore an existing one. */
 static int open_to_read(struct store *s, struct err *e)
 {
-	static const char *const how[] = {"mode=ro", "immutable=1"};
-	char uri[3 * PATH_MAX + 32];
-	size_t n = 0;
-	int r = -EIO;
+	char uri[3 * PATH_MAX + 32] = "file:", log[PATH_MAX + 8];
+	size_t n = strlen(uri);
+	int r;
 
 	for (const char *p = s->path; *p; p++) /* every byte as %XX: no rule of URIs to get wrong */
 		n += (size_t)snprintf(uri + n, sizeof(uri) - n, "%%%02X", (unsigned char)*p);
-	for (size_t i = 0; r < 0 && i < 2; i++) {
-		char *query = uri + n;
-
-		snprintf(query, sizeof(uri) - n, "?%s", how[i]);
-		memmove(uri + 5, uri, n + strlen(query) + 1);
-		memcpy(uri, "file:", 5);
-		r = sqlite3_open_v2(uri, &s->db,
-				    SQLITE_OPEN_READONLY | SQLITE_OPEN_URI | SQLITE_OPEN_FULLMUTEX |
-					    SQLITE_OPEN_EXRESCODE,
-				    NULL) == SQLITE_OK
-			    ? migrate_check(s->db, s->path, e)
-			    : -EIO;
-		if (r == 0)
-			r = quick_check(s, e);
-		if (r == 0)
-			r = stmts_prepare(&s->stmts, s->db);
-		if (r < 0)
-			store_close_db(s);
-		memmove(uri, uri + 5, n);
+	snprintf(log, sizeof(log), "%s-wal", s->path);
+	snprintf(uri + n, sizeof(uri) - n, "?%s",
+		 access(log, F_OK) < 0 && errno == ENOENT ? "immutable=1" : "vfs=unix-none");
+	r = connect_db(s, uri, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, e);
+	if (r == 0) {
+		(void)sqlite3_db_config(s->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+		r = pragma(s,
+			   "PRAGMA locking_mode = EXCLUSIVE; PRAGMA trusted_schema = OFF;"
+			   "PRAGMA cell_size_check = ON",
+			   e);
 	}
+	if (r == 0)
+		r = migrate_check(s->db, s->path, e);
+	if (r == 0 && migrate_is_blank(s->db))
+		r = -ENOENT;
+	if (r == 0)
+		r = quick_check(s, e);
+	if (r == 0)
+		r = prepare(s, e);
+	if (r < 0)
+		store_close_db(s);
 	return r;
+}
+
+/* SQLite reports a failed read as corruption. A file counts as damaged only if it can be read, and then fails again. */
+static int open_carefully(struct store *s, int (*open_fn)(struct store *, struct err *),
+			  struct err *e)
+{
+	int r = open_fn(s, e);
+
+	if (r != -EBADMSG)
+		return r;
+	r = store_check_readable(s, e);
+	return r < 0 ? r : open_fn(s, e);
+}
+
+/* *ret_bad: the number of the damaged file that was set aside; unchanged if there was none. */
+static int open_or_replace(struct store *s, int *ret_bad, struct err *e)
+{
+	int r = open_carefully(s, open_db, e);
+
+	if (r != -EBADMSG)
+		return r;
+	r = store_set_aside(s, e);
+	if (r < 0)
+		return r;
+	*ret_bad = r;
+	return open_db(s, e);
+}
+
+static void set_broken(struct store *s, int err, const char *text)
+{
+	s->status.is_broken = true;
+	s->status.last_error = err;
+	snprintf(s->status.last_text, sizeof(s->status.last_text), "%.150s", text);
+}
+
+/* The loads get what can be read from the file, or else an empty database. The file is not changed. */
+static int open_without_writing(struct store *s, struct err *e)
+{
+	int r = open_carefully(s, open_to_read, e);
+
+	s->is_read_only = true;
+	if (r != -ENOENT && r != -EBADMSG && !store_is_disk_error(r))
+		return r;
+	s->status.is_unread = r != -ENOENT;
+	r = connect_db(s, ":memory:", SQLITE_OPEN_READWRITE, e);
+	if (r == 0)
+		r = migrate_run(s->db, s->path, e);
+	return r < 0 ? r : prepare(s, e);
 }
 
 int store_reopen_db(struct store *s, char *text, size_t cap)
 {
 	struct err e = {0};
-	int r;
+	int r, bad;
 
 	if (!s->is_read_only)
 		return 0;
 	if (s->db)
 		store_close_db(s);
-	r = open_db(s, &e);
+	r = open_or_replace(s, &bad, &e);
 	s->is_read_only = r < 0;
+	s->reopens += r == 0;
 	if (r < 0)
 		snprintf(text, cap, "%s", e.text);
 	return r;
@@ -237,6 +225,8 @@ static int copy_db(struct store *s, const char *to, char *text, size_t cap)
 	}
 	if (fd >= 0)
 		close(fd);
+	if (r < 0)
+		(void)unlink(to); /* the disk may be full */
 	return r;
 }
 
@@ -255,7 +245,7 @@ int store_rescue_db(struct store *s, char *text, size_t cap)
 	if (r < 0)
 		return r;
 	if (is_there)
-		r = set_aside(s, &e) < 0 ? e.code : 0;
+		r = store_set_aside(s, &e) < 0 ? e.code : 0;
 	/* A log without its file would be taken for the new one's. */
 	snprintf(side, sizeof(side), "%s-wal", s->path);
 	(void)unlink(side);
@@ -281,12 +271,13 @@ int store_open(const char *dir, uv_loop_t *uv, struct store **ret_store, bool *r
 	       struct err *e)
 {
 	struct store *s = calloc(1, sizeof(*s));
-	bool was_reset = false;
-	int r;
+	struct err unused = {0};
+	int r, bad = 0;
 
+	e = e ? e : &unused;
 	if (!s)
 		return err_set(e, -ENOMEM, "out of memory");
-	s->lock_fd = -1;
+	s->dir_fd = s->lock_fd = -1;
 	s->uv = uv;
 	if (uv_mutex_init(&s->mutex) < 0) {
 		free(s);
@@ -296,29 +287,15 @@ int store_open(const char *dir, uv_loop_t *uv, struct store **ret_store, bool *r
 	    (size_t)snprintf(s->path, sizeof(s->path), "%s/edge.db", dir) >= sizeof(s->path) - 16)
 		r = err_set(e, -ENAMETOOLONG, "%.100s...: name too long", dir);
 	else
-		r = lock_dir(s, e);
-	if (r == 0)
-		r = open_db(s, e);
-	if (r == -EBADMSG) {
-		r = set_aside(s, e);
-		was_reset = r > 0;
-		if (r > 0)
+		r = store_lock_dir(s, e);
+	if (r == 0) {
+		r = open_or_replace(s, &bad, e);
+		if (bad)
 			snprintf(s->status.last_text, sizeof(s->status.last_text),
-				 "corrupt: set aside as edge.db.bad-%d", r);
-		if (r > 0)
-			r = open_db(s, e);
-	}
-	if (r == -EROFS || r == -ENOSPC) {
-		struct err why = {.code = r}, ignored;
-
-		if (e)
-			why = *e;
-		if (open_to_read(s, &ignored) == 0) {
-			s->is_read_only = s->status.is_broken = true;
-			s->status.last_error = r;
-			snprintf(s->status.last_text, sizeof(s->status.last_text), "%.150s",
-				 why.text);
-			r = 0;
+				 "corrupt: set aside as edge.db.bad-%d", bad);
+		if (store_is_disk_error(r)) {
+			set_broken(s, r, e->text);
+			r = open_without_writing(s, e);
 		}
 	}
 	if (r == 0)
@@ -329,7 +306,7 @@ int store_open(const char *dir, uv_loop_t *uv, struct store **ret_store, bool *r
 		return r;
 	}
 	if (ret_was_reset)
-		*ret_was_reset = was_reset;
+		*ret_was_reset = bad > 0;
 	*ret_store = s;
 	return 0;
 }
@@ -343,6 +320,8 @@ void store_destroy(struct store *s)
 		store_close_db(s);
 	if (s->lock_fd >= 0)
 		close(s->lock_fd); /* after the database: the next process may come in now */
+	if (s->dir_fd >= 0)
+		close(s->dir_fd);
 	uv_mutex_destroy(&s->mutex);
 	free(s);
 	if (cb)
@@ -410,13 +389,28 @@ int store_get_setting(struct store *s, const char *name, uint64_t *ret_value, ui
 	return r;
 }
 
-int store_set_setting(struct store *s, const char *name, uint64_t value)
+/* Once a value waits in the queue, a later one must queue behind it. */
+static int set_now(struct store *s, int (*put_fn)(struct stmts *, const char *, uint64_t),
+		   const char *name, uint64_t value)
 {
 	int r;
 
+	if (s->status.is_broken)
+		return no_db(s);
 	uv_mutex_lock(&s->mutex);
-	r = s->db ? stmt_put_setting(&s->stmts, name, value) : no_db(s);
+	r = s->db ? put_fn(&s->stmts, name, value) : no_db(s);
+	if (r < 0 && s->db && s->uv)
+		set_broken(s, r, sqlite3_errmsg(s->db));
 	uv_mutex_unlock(&s->mutex);
+	return r;
+}
+
+int store_set_setting(struct store *s, const char *name, uint64_t value)
+{
+	int r = set_now(s, stmt_put_setting, name, value);
+
+	if (r < 0)
+		(void)store_write_setting(s, name, value); /* the first error is the one to tell */
 	return r;
 }
 
@@ -431,10 +425,22 @@ int store_set_generation(struct store *s, uint64_t generation)
 
 	if (generation > RECORD_SEQ_MAX)
 		return -EINVAL;
-	uv_mutex_lock(&s->mutex);
-	r = s->db ? stmt_raise_setting(&s->stmts, GENERATION, generation) : no_db(s);
-	uv_mutex_unlock(&s->mutex);
+	r = set_now(s, stmt_raise_setting, GENERATION, generation);
+	if (r < 0)
+		(void)store_write_generation(s, generation, NULL, NULL); /* as above */
 	return r;
+}
+
+/* ---- status */
+
+void store_note_file(struct store *s, const char *name, int err)
+{
+	struct store_file *f = s->file;
+
+	while (f->name && strcmp(f->name, name) != 0)
+		f++;
+	assert(f < s->file + STORE_FILES_MAX);
+	*f = (struct store_file){.name = name, .err = err};
 }
 
 void store_get_status(const struct store *s, struct store_status *ret_status)
@@ -442,4 +448,13 @@ void store_get_status(const struct store *s, struct store_status *ret_status)
 	*ret_status = s->status;
 	ret_status->queued = s->waiting_count + s->batch_count;
 	ret_status->busy_ms = s->is_working ? (uv_hrtime() - s->began_ns) / 1000000 : 0;
+	for (const struct store_file *f = s->file; f->name && !ret_status->is_broken; f++) {
+		if (!f->err)
+			continue;
+		ret_status->is_broken = true;
+		ret_status->broken_file = f->name;
+		ret_status->last_error = f->err;
+		snprintf(ret_status->last_text, sizeof(ret_status->last_text), "%s: %s", f->name,
+			 strerror(-f->err));
+	}
 }

@@ -13,15 +13,15 @@
  *           way answers for it. A delete takes whatever version is there, and writes after it start anew.
  * Broken    a batch that can't be committed is kept, its callbacks get the error, and it is tried again every
  *           STORE_RETRY_MS with what came since. What does not fit the queue meanwhile is refused and counted.
- *           A file found corrupt while running is set aside at the next start, not before. On a read-only or full
- *           disk store_open still succeeds if the file can be read: loads work, is_broken is set from the start,
- *           writes wait as above, and blocking writes return the error.
+ *           A file found corrupt while running is set aside at the next start, not before. On a full, read-only or
+ *           failing disk store_open still succeeds, and is_broken is set from the start. The loads give what can be read,
+ *           or nothing. A blocking write that fails returns the error, and waits in the queue like any other.
  * Deleted   an edge.db that is deleted, or replaced by another file, while it is open is written anew from what is open, before
  *           the next batch; what was put in its place is set aside.
- * Memory    queued records are copied; at most STORE_QUEUE_MAX wait, a newer version replaces the one that waits
+ * Memory    queued records are copied; at most STORE_QUEUE_MAX and one group wait, a newer version replaces the one that waits
  * Threads   the loop's thread; the pool thread touches only the batch it was given. Blocking calls wait for a batch
  *           that is being written.
- * Limits    one writer: an exclusive lock on DIR/lock is held from open to close
+ * Limits    one writer: an exclusive lock on DIR and DIR/lock is held from open to close
  */
 #ifndef STORE_STORE_H
 #define STORE_STORE_H
@@ -34,7 +34,8 @@
 #define STORE_QUEUE_MAX 65536 /* writes, and callbacks: 1 KiB each at most */
 #define STORE_LINGER_MS 50
 #define STORE_RETRY_MS 1000
-#define STORE_BAD_MAX 9 /* corrupt files kept; the last of them is overwritten by the next */
+#define STORE_FILES_MAX 8 /* names for store_note_file() */
+#define STORE_BAD_MAX 9	  /* corrupt files kept; the last of them is overwritten by the next */
 
 /* What is kept of a member; text and numbers only, gossip's struct is not known here. */
 struct store_member {
@@ -95,15 +96,22 @@ int store_delete_origin(struct store *s, const struct node_id *id);
 int store_write_generation(struct store *s, uint64_t generation, store_cb cb, void *arg);
 int store_write_setting(struct store *s, const char *name, uint64_t value);
 
+/* Reports the result of the last write of another file in the directory. The name must outlive the store. */
+void store_note_file(struct store *s, const char *name, int err);
+
 struct store_status {
-	bool is_broken;	     /* last commit failed: running from memory */
-	int last_error;	     /* negative errno */
-	char last_text[160]; /* of last_error; after a reset, where the bad file went */
-	size_t queued;	     /* writes waiting or being written */
+	bool is_broken; /* the last commit failed, or the last write of broken_file: running from memory */
+	const char *broken_file; /* NULL unless the database itself can be written */
+	bool is_unread;		 /* edge.db exists, but the loads got nothing from it */
+	int last_error;		 /* negative errno */
+	char last_text[160];	 /* of last_error; after a reset, where the bad file went */
+	size_t queued;		 /* writes waiting or being written */
 	uint64_t commits;
 	uint64_t refused; /* writes that found the queue full */
 	size_t bad_rows;  /* skipped by the loads */
 	uint32_t rescues; /* edge.db was deleted or replaced under us, and written anew */
+	uint32_t
+		reopens; /* edge.db became writable after a time without it, and may be another file */
 	uint64_t busy_ms; /* a batch is being written for so long */
 };
 void store_get_status(const struct store *s, struct store_status *ret_status);

@@ -69,7 +69,8 @@ static int check_state_dir(const struct conf *c, struct err *e)
 		return err_set(e, -errno, "state_dir %s: %s", c->state_dir, strerror(errno));
 	if (!S_ISDIR(st.st_mode))
 		return err_set(e, -ENOTDIR, "state_dir %s is not a directory", c->state_dir);
-	if (access(c->state_dir, R_OK | W_OK | X_OK)) {
+	if (access(c->state_dir, R_OK | X_OK) ||
+	    (access(c->state_dir, W_OK) && errno != EROFS && errno != EIO)) {
 		int err = -errno; /* before getpwuid() changes it */
 		struct passwd *pw = getpwuid(getuid());
 

@@ -6,42 +6,10 @@
 #include <sys/stat.h>
 
 #include "cmd/daemon/daemon.h"
-#include "cmd/config/machine.h"
 #include "edge/base/version.h"
 
 #define LEAVE_MS 300 /* for the word that we leave to get out, and again with the next probes */
-#define MACHINE_EVERY_MS 60000 /* how often the addresses of the machine are recorded */
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
-
-/* ---- the record of this machine (cmd/config/machine.h) follows its addresses */
-
-static void record_machine(uv_work_t *w)
-{
-	struct daemon *d = w->data;
-
-	d->machine_err = machine_record(&d->conf);
-}
-
-static void on_machine_recorded(uv_work_t *w, int status)
-{
-	struct daemon *d = w->data;
-
-	(void)status; /* the work is never cancelled */
-	w->data = NULL;
-	if (d->machine_err)
-		edged_log("warn", "not_durable", "file=%s/" MACHINE_FILE " error=\"%s\"",
-			  d->conf.state_dir, strerror(-d->machine_err));
-}
-
-static void on_machine_timer(uv_timer_t *t)
-{
-	struct daemon *d = t->data;
-
-	if (d->machine_work.data)
-		return;
-	d->machine_work.data = d;
-	uv_queue_work(&d->uv, &d->machine_work, record_machine, on_machine_recorded);
-}
 
 /* ---- stop: newest first, each when the one before it is closed */
 
@@ -54,7 +22,7 @@ static void on_store_closed(void *arg)
 		uv_close((uv_handle_t *)&d->sig[i], NULL);
 	keys_stop(d->keys);
 	uv_close((uv_handle_t *)&d->leave_timer, NULL);
-	uv_close((uv_handle_t *)&d->machine_timer, NULL);
+	uv_close((uv_handle_t *)&d->state_files.timer, NULL);
 }
 
 static void on_loop_closed(void *arg)
@@ -168,6 +136,7 @@ int daemon_run(struct daemon *d)
 	int err;
 
 	signal(SIGPIPE, SIG_IGN);
+	signal(SIGXFSZ, SIG_IGN); /* a limit on file sizes then acts like a full disk */
 	umask(077);
 	if (sodium_init() < 0 || uv_loop_init(&d->uv)) {
 		edged_log("error", "failed", "why=\"libsodium or libuv can't start\"");
@@ -178,8 +147,8 @@ int daemon_run(struct daemon *d)
 		d->sig[i].data = d;
 	}
 	uv_timer_init(&d->uv, &d->leave_timer);
-	uv_timer_init(&d->uv, &d->machine_timer);
-	d->leave_timer.data = d->machine_timer.data = d;
+	uv_timer_init(&d->uv, &d->state_files.timer);
+	d->leave_timer.data = d->state_files.timer.data = d;
 	if (daemon_start(d, &e) || open_signals(d, &e)) {
 		edged_log("error", "failed", "why=\"%s\"", e.text);
 		watchdog_failed(e.text);
@@ -194,7 +163,7 @@ int daemon_run(struct daemon *d)
 		edged_log("info", "started", "node=%s region=%s version=%s", d->conf.name,
 			  d->conf.region, edge_version);
 		open_monitor(d);
-		uv_timer_start(&d->machine_timer, on_machine_timer, 0, MACHINE_EVERY_MS);
+		daemon_state_files_start(d);
 	}
 	uv_run(&d->uv, UV_RUN_DEFAULT);
 	watchdog_stop(d->dog);

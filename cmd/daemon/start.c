@@ -12,6 +12,9 @@
 #include "edge/base/version.h"
 #include "edge/model/share.h"
 
+#define GENERATION_WAIT_S 3 /* quick restarts put the stored generation ahead of the clock */
+#define GENERATION_STEP_MAX 65536
+
 _Static_assert(CONF_PATTERNS_MAX <= AGENT_PATTERNS_MAX,
 	       "the agent has room for what is configured");
 _Static_assert(CONF_PATTERNS_MAX <= MODEL_PREFIXES_MAX, "a node's record holds every vip_prefix");
@@ -24,6 +27,7 @@ static bool has_forwarder(const struct conf *c)
 
 static int open_store(struct daemon *d, struct err *e)
 {
+	struct store_status st;
 	bool was_reset = false;
 	int err = store_open(d->conf.state_dir, &d->uv, &d->store, &was_reset, e);
 
@@ -32,7 +36,14 @@ static int open_store(struct daemon *d, struct err *e)
 			"error", "store_reset",
 			"dir=%s why=\"the database was damaged and is set aside; peers refill it\"",
 			d->conf.state_dir);
-	return err;
+	if (err)
+		return err;
+	store_get_status(d->store, &st);
+	if (st.is_unread)
+		edged_log("error", "store_unread",
+			  "dir=%s why=\"the database cannot be read, so edged starts without it\"",
+			  d->conf.state_dir);
+	return 0;
 }
 
 /* A node that had a key before its store was made has lived, and other nodes know what it had. */
@@ -48,6 +59,18 @@ static void find_lost(struct daemon *d, bool had_key, bool is_new)
 	d->has_lost_records = lost;
 }
 
+/* Keeps a generation that cannot be stored apart from those of other runs. The next start counts on from the clock, so this run
+ * waits until the clock has reached its generation. If the clock is far behind, a random step stands in. Should an earlier run have
+ * taken a larger step, its peers tell this node, which then outbids it. */
+static uint64_t separate_generation(uint64_t generation)
+{
+	if (generation > (uint64_t)time(NULL) + GENERATION_WAIT_S)
+		return generation + randombytes_uniform(GENERATION_STEP_MAX);
+	for (int i = 0; i <= GENERATION_WAIT_S * 100 && (uint64_t)time(NULL) < generation; i++)
+		usleep(10000);
+	return generation;
+}
+
 static int next_generation(struct daemon *d, bool had_key, uint64_t *ret_generation, struct err *e)
 {
 	uint64_t generation, now = (uint64_t)time(NULL);
@@ -60,15 +83,11 @@ static int next_generation(struct daemon *d, bool had_key, uint64_t *ret_generat
 	generation = (generation > now ? generation : now) + 1;
 	err = store_set_generation(d->store, generation);
 	if (err) {
-		struct store_status st;
-
-		store_get_status(d->store, &st);
-		if (!st.is_broken)
-			return err_set(e, err, "can't store this node's generation in %s: %s",
-				       d->conf.state_dir, strerror(-err));
-		/* The disk is known to be bad: the clock keeps generations apart until it is mended. */
 		edged_log("error", "generation_not_durable", "dir=%s why=\"%s\"", d->conf.state_dir,
 			  strerror(-err));
+		d->last_generation = 0;
+		generation = separate_generation(generation);
+		(void)store_set_generation(d->store, generation); /* it waits in the queue */
 	}
 	*ret_generation = generation;
 	return 0;

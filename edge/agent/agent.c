@@ -28,11 +28,6 @@ static void on_member(struct agent *a, const struct gossip_event *ev)
 	const struct gossip_member *m = &ev->member;
 	bool is_down = !route_state_is_up(m->state);
 	bool has_fallen = is_down && (ev->is_new || route_state_is_up(ev->old_state));
-	struct store_member sm = {.id = m->id,
-				  .port = m->addr.port,
-				  .has_forwarder = m->has_forwarder,
-				  .state = (uint8_t)m->state,
-				  .generation = m->generation};
 
 	if (ev->is_new || m->state != ev->old_state) {
 		agent_say(a, "member", &a->self, m->name, "%s, was %s", route_state_text(m->state),
@@ -43,12 +38,7 @@ static void on_member(struct agent *a, const struct gossip_event *ev)
 			  ev->is_new ? "new" : route_state_text(ev->old_state));
 	}
 	if (!m->is_self) {
-		memcpy(sm.pub, m->pub, sizeof(sm.pub));
-		memcpy(sm.ip, m->addr.ip, sizeof(sm.ip));
-		snprintf(sm.name, sizeof(sm.name), "%s", m->name);
-		snprintf(sm.region, sizeof(sm.region), "%s", m->region);
-		/* A failure shows in store_get_status(), once; the commit's callback has nothing to add. */
-		(void)store_write_member(a->store, &sm, NULL, NULL);
+		agent_member_store(a, m);
 		agent_tables_newcomer(a, m);
 		agent_peer_checks_member(a, m);
 	}
@@ -183,6 +173,7 @@ static void on_tick(uv_timer_t *t)
 	agent_seed_tick(a);
 	restate_for_old_nodes(a);
 	agent_recall_tick(a);
+	agent_save_tick(a);
 	agent_own_addresses_tick(a);
 	agent_host_ports_tick(a);
 	agent_drains_tick(a);
@@ -215,6 +206,7 @@ static void on_health_timer(uv_timer_t *t)
 {
 	struct agent *a = t->data;
 
+	agent_save_check(a);
 	agent_probing_tick(a, a->link->is_fwd_up);
 	if (agent_peer_checks_are_due(a))
 		agent_peer_checks_tick(a, agent_peer_probe_write);

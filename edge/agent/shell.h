@@ -31,10 +31,12 @@ struct shell_state {
 	struct generation_write *generation; /* the latest that waits for the store, or NULL */
 	char conflict_text[AGENT_TEXT_MAX];
 	uint64_t conflict_ms;
-	uint64_t joined_ms; /* seed.c: another live member was seen first, 0 = never */
-	bool has_met;	    /* contact.c: another node was heard since the start */
-	bool is_alone;	    /* the log says that none was */
-	size_t strangers;   /* that the log has named */
+	uint64_t joined_ms;	/* seed.c: another live member was seen first, 0 = never */
+	bool has_met;		/* contact.c: another node was heard since the start */
+	bool is_alone;		/* the log says that none was */
+	size_t strangers;	/* that the log has named */
+	uint64_t saved_refused; /* save.c: the store's counters when it last had all records */
+	uint32_t saved_reopens;
 	struct agent_status status;
 	void (*close_cb)(void *arg);
 	void *close_arg;
@@ -45,6 +47,11 @@ void agent_on_record(struct agent *a, const struct gossip_event *ev);
 
 /* ---- load.c: the store's records and members into the core, own records restated, facts filled. */
 int agent_load(struct agent *a, struct err *e);
+
+/* ---- save.c */
+void agent_member_store(struct agent *a, const struct gossip_member *m);
+void agent_save_check(struct agent *a); /* tells the core whether the database keeps up */
+void agent_save_tick(struct agent *a);	/* writes what a failed disk has missed */
 
 /* ---- origins.c */
 void agent_origin_store(struct agent *a, const struct gossip_origin *g);

@@ -252,7 +252,11 @@ static void add_store_problems(struct agent *a, struct problem_list *l)
 	struct store_status st;
 
 	store_get_status(a->store, &st);
-	if (st.is_broken)
+	if (st.broken_file)
+		problem_add(l, PROBLEM_STORE_BROKEN, NULL,
+			    "the file %s cannot be written, so this node keeps it in memory: %s",
+			    st.broken_file, strerror(-st.last_error));
+	else if (st.is_broken)
 		problem_add(l, PROBLEM_STORE_BROKEN, NULL,
 			    "the database cannot be written, so this node runs from memory: %s",
 			    st.last_text);

@@ -59,6 +59,8 @@ struct keyring_config {
 /* Reads the file, if there is one, into the seal. The seal has the key of the key file already.
  * -EINVAL, -EPERM: the file can't be trusted | -ENOKEY the key file's key was removed, and there is no other */
 int keyring_open(const struct keyring_config *cfg, struct keyring **ret_ring, struct err *e);
+/* Writes the file again if the last write has failed. Returns 0 if the file is up to date, or a negative errno. */
+int keyring_save(struct keyring *k);
 void keyring_close(struct keyring *k);
 /* When the core knows what the store knew, and before it joins. */
 void keyring_start(struct keyring *k, uint64_t now_ms);

@@ -115,3 +115,8 @@ int keyring_write(struct keyring *k)
 	k->is_file_bad = r < 0;
 	return r;
 }
+
+int keyring_save(struct keyring *k)
+{
+	return k->is_file_bad ? keyring_write(k) : 0;
+}

@@ -25,8 +25,9 @@ void agent_backends_open(struct agent *a)
 	if (store_get_setting(a->store, "token_use_base", &base, UINT64_MAX) || base == UINT64_MAX)
 		base = randombytes_uniform(USE_MASK + 1);
 	base = (base + USE_BASE_STEP) & USE_MASK;
-	/* A store that can't keep it is reported by its own status; random is then the next start's base. */
-	(void)store_set_setting(a->store, "token_use_base", base);
+	/* While the store cannot keep it, each start would compute the same base. */
+	if (store_set_setting(a->store, "token_use_base", base))
+		base = randombytes_uniform(USE_MASK + 1);
 	for (uint32_t i = 0; i < DP_LOCAL_MAX; i++)
 		a->backends->slot[i].use_count = (uint16_t)base;
 	/* The maps and edgeproxy outlive edged, so a new tag would cost packets until both had it. */

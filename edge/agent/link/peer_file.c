@@ -99,6 +99,7 @@ void agent_peers_store(struct agent *a)
 	free(b.p);
 	if (err && err != f->store_err)
 		agent_log("warn", "peers_not_stored", "error=\"%s\"", strerror(-err));
+	store_note_file(a->store, FWD_PEERS_FILE, err);
 	f->store_err = err;
 	f->is_stored = !err;
 }

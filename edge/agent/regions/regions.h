@@ -16,7 +16,8 @@ struct agent_region {
 	uint8_t down[GOSSIP_DOWN_MAX][4];
 	size_t down_count;
 	bool is_unstored;
-	bool is_gone; /* as the core was last told */
+	int store_err; /* logged already */
+	bool is_gone;  /* as the core was last told */
 	uint64_t stored_ms;
 };
 

@@ -48,11 +48,12 @@ static void store(struct agent *a, struct agent_region *r, const struct gossip_r
 	snprintf(name, sizeof(name), PREFIX "%s", r->name);
 	err = len ? agent_file_replace(a->cfg.state_dir, name, buf, len) : -ENOMEM;
 	free(buf);
-	r->is_unstored = false;
+	r->is_unstored = err != 0;
 	r->stored_ms = agent_now_ms(a);
-	if (err)
+	if (err && err != r->store_err)
 		agent_log("warn", "summary_not_stored", "region=%s error=\"%s\"", r->name,
 			  strerror(-err));
+	r->store_err = err;
 }
 
 /* Only what a computation has gone through with: a restart must not find what ends it. */

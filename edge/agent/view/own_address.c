@@ -146,10 +146,13 @@ void agent_own_addresses_tick(struct agent *a)
 {
 	struct own_addresses *o = &a->view->own;
 
-	if (o->is_unsaved && a->cfg.state_dir)
-		o->is_unsaved =
-			agent_file_replace(a->cfg.state_dir, FILE_NAME, (const void *)o->followed,
-					   sizeof(o->followed)) != 0;
+	if (o->is_unsaved && a->cfg.state_dir) {
+		int err = agent_file_replace(a->cfg.state_dir, FILE_NAME, (const void *)o->followed,
+					     sizeof(o->followed));
+
+		store_note_file(a->store, FILE_NAME, err);
+		o->is_unsaved = err != 0;
+	}
 	resolver_poll(&o->resolver, a->cfg.self.wg_name, agent_now_ms(a), RESOLVE_MS);
 	if (a->cfg.self.wg_name[0] && follow_name(a))
 		agent_publish_node(a);

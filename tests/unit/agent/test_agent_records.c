@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* What operators ask of a node, and what becomes of it in records: refused with a reason, or whole, and kept. With a real core and store. */
+#include "gossip/core/records/records.h"
 #include "tests/unit/agent/agent_fake.h"
 
 #define KIND_OF_NOBODY 5 /* an own record's kind, none of ours */
@@ -307,6 +308,53 @@ static void test_service_add_when_disk_is_full_then_accepted_not_durable(void **
 	node_stop(*state);
 }
 
+static bool has_saved_all(void)
+{
+	struct store_status st;
+
+	store_get_status(current->store, &st);
+	return !st.queued && st.refused == current->agent->shell->saved_refused;
+}
+
+/* The queue is full of deletions of records that have come and gone while the disk was full. */
+static void test_changes_when_the_queue_overflows_then_saved_after_the_repair(void **state)
+{
+	struct model_service old = service("old", "198.51.100.1", IPPROTO_UDP, 53, 53);
+	struct model_service new = service("new", "198.51.100.2", IPPROTO_UDP, 53, 53);
+	struct rlimit was, none;
+	struct agent_view v;
+	char key[16];
+	int err = 0;
+
+	node_start(*state, false);
+	add_service(&old, 0, "");
+	signal(SIGXFSZ, SIG_IGN);
+	assert_int_equal(getrlimit(RLIMIT_FSIZE, &was), 0);
+	none = (struct rlimit){0, was.rlim_max};
+	assert_int_equal(setrlimit(RLIMIT_FSIZE, &none), 0);
+	for (unsigned int i = 0; !err; i++) {
+		struct record gone = {.kind = MODEL_KIND_FILTER, .key = (const uint8_t *)key};
+
+		gone.key_len = (size_t)snprintf(key, sizeof(key), "%u", i);
+		err = store_delete_record(current->store, &gone, NULL, NULL);
+	}
+	assert_int_equal(agent_del(current->agent, MODEL_KIND_SERVICE, "old", false), 0);
+	add_service(&new, 0, "accepted, not durable");
+	assert_int_equal(setrlimit(RLIMIT_FSIZE, &was), 0);
+	agent_save_check(current->agent);
+	assert_true(current->core->records->is_unsaved);
+	turn_until(has_saved_all);
+	agent_save_check(current->agent);
+	assert_false(current->core->records->is_unsaved);
+	node_stop(*state);
+	node_start(*state, false);
+	agent_compute(current->agent);
+	agent_look(current->agent, &v);
+	assert_int_equal(v.view->service_count, 1);
+	assert_string_equal(v.view->service[0].name, "new");
+	node_stop(*state);
+}
+
 /* The store has its say after the agent is gone. One write is on its way, so that the generation's waits behind it. */
 static void test_close_when_a_generation_is_being_stored_then_it_is_forgotten(void **state)
 {
@@ -356,6 +404,7 @@ int main(void)
 		CASE(test_service_add_when_two_at_once_then_the_second_is_refused),
 		CASE(test_token_when_freed_then_rests_and_counts_on),
 		CASE(test_service_add_when_disk_is_full_then_accepted_not_durable),
+		CASE(test_changes_when_the_queue_overflows_then_saved_after_the_repair),
 		CASE(test_close_when_a_generation_is_being_stored_then_it_is_forgotten),
 	};
 

@@ -2,6 +2,7 @@
 /* A store whose file or disk is bad, not its own, in use, full, gone; what a kill leaves. */
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <sched.h>
 #include <signal.h>
 #include <sys/mount.h>
@@ -302,81 +303,192 @@ static void test_write_when_disk_is_full_then_enospc_and_retried(void **state)
 	assert_int_equal(umount(dir), 0);
 }
 
+static void shell(const char *script)
+{
+	char command[400];
+
+	snprintf(command, sizeof(command), "cd %s && %s", dir, script);
+	assert_int_equal(system(command), 0);
+}
+
+/* Leaves one record and the generation 77. After a kill, they are only in the log. */
+static void leave_files(bool was_killed)
+{
+	struct store *s = open_store(false);
+
+	assert_int_equal(store_set_generation(s, 77), 0);
+	put_wait(s, record_of(OWN, 1, "known", 10, 1, "x"));
+	if (was_killed)
+		shell("mkdir was && cp edge.db* was");
+	close_store(s);
+	if (was_killed)
+		shell("mv was/* . && test -s edge.db-wal");
+}
+
+static const struct bad_disk {
+	const char *name, *damage, *repair;
+	int err;
+} bad_disks[] = {
+	{"read-only", "mount -o remount,ro .", "mount -o remount,rw .", -EROFS},
+	{"full", "! cat /dev/zero >filler 2>&-", "rm filler", -ENOSPC},
+	{"no inodes", "while true 2>&- >filler$((i += 1)); do :; done", "rm filler*", -ENOSPC},
+};
+
+static const struct leftover {
+	const char *name, *change;
+	bool was_killed, is_empty;
+} leftovers[] = {
+	{"stopped", "true", false, false},
+	{"stopped, without the lock file", "rm lock", false, false},
+	{"killed", "true", true, false},
+	{"killed, without the log's index", "rm edge.db-shm", true, false},
+	{"no database", "rm edge.db", false, true},
+	{"an empty file", ": >edge.db", false, true},
+};
+
+static bool is_broken(const struct store *s)
+{
+	struct store_status st;
+
+	store_get_status(s, &st);
+	return st.is_broken;
+}
+
+static void start_on_bad_disk(const struct bad_disk *disk, const struct leftover *left)
+{
+	/* A log with its index can be appended to without a new inode. */
+	bool can_write = !strcmp(disk->name, "no inodes") && !strcmp(left->name, "killed");
+	struct store *s = NULL, *other;
+	uint64_t value;
+
+	print_message("# %s; %s\n", disk->name, left->name);
+	assert_int_equal(mount("esto", dir, "tmpfs", 0, "size=512k,nr_inodes=16"), 0);
+	leave_files(left->was_killed);
+	shell(left->change);
+	shell(disk->damage);
+	for (int start = 0; start < 2; start++) {
+		if (s)
+			close_store(s);
+		s = open_store(false);
+		assert_int_equal(store_open(dir, NULL, &other, NULL, NULL), -EBUSY);
+		assert_records(s, left->is_empty ? "" : "2/1/known@10.1=x ");
+		assert_int_equal(store_get_generation(s, &value), 0);
+		assert_int_equal(value, left->is_empty ? 0 : 77 + (start && can_write));
+		assert_int_equal(store_set_generation(s, 78), can_write ? 0 : disk->err);
+		assert_int_equal(store_set_setting(s, "tag", 5), can_write ? 0 : disk->err);
+		assert_int_equal(is_broken(s), !can_write);
+	}
+	put(s, record_of(OWN, 1, "news", 10, 2, "y"), NULL);
+	fake_clock_run(&uv, 2 * STORE_RETRY_MS);
+	assert_int_equal(is_broken(s), !can_write);
+	shell(disk->repair);
+	WAIT(!is_broken(s));
+	assert_int_equal(count_rows("SELECT count(*) FROM record"), 2 - left->is_empty);
+	assert_int_equal(count_rows("SELECT sum(value) FROM setting"), 78 + 5);
+	assert_int_equal(access(path_of("edge.db.bad-1"), F_OK), -1);
+	close_store(s);
+	assert_int_equal(umount(dir), 0);
+}
+
 /* A node that starts on a broken disk still has what it last knew, and is whole again when the disk is. */
 static void test_open_when_disk_is_read_only_or_full_then_loads_and_mends(void **state)
 {
-	static const struct row {
-		const char *name;
-		bool is_full, was_killed;
-		int want;
-	} rows[] = {
-		{"read-only", false, false, -EROFS},
-		{"read-only, after kill -9", false, true, -EROFS},
-		{"full", true, false, -ENOSPC},
-	};
+	(void)state;
+	if (!has_mounts) {
+		print_message("# needs root and a mount namespace\n");
+		skip();
+	}
+	for (size_t i = 0; i < sizeof(bad_disks) / sizeof(bad_disks[0]); i++)
+		for (size_t k = 0; k < sizeof(leftovers) / sizeof(leftovers[0]); k++)
+			start_on_bad_disk(&bad_disks[i], &leftovers[k]);
+}
+
+static void test_open_when_corrupt_and_read_only_then_set_aside_later(void **state)
+{
+	struct store *s;
 
 	(void)state;
 	if (!has_mounts) {
 		print_message("# needs root and a mount namespace\n");
 		skip();
 	}
-	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-		struct store *s;
-		struct store_status st;
-		struct ack a = {0}, b = {0};
-		uint64_t v;
+	assert_int_equal(mount("esto", dir, "tmpfs", 0, "size=512k"), 0);
+	leave_files(false);
+	overwrite("edge.db", 0, 100);
+	shell(bad_disks[0].damage);
+	s = open_store(false);
+	assert_records(s, "");
+	put(s, record_of(OWN, 1, "news", 10, 2, "y"), NULL);
+	shell(bad_disks[0].repair);
+	WAIT(!is_broken(s));
+	assert_records(s, "2/1/news@10.2=y ");
+	assert_int_equal(access(path_of("edge.db.bad-1"), F_OK), 0);
+	close_store(s);
+	assert_int_equal(umount(dir), 0);
+}
 
-		print_message("# %s\n", rows[i].name);
-		assert_int_equal(mount("esto", dir, "tmpfs", 0, "size=512k"), 0);
-		s = open_store(false);
-		assert_int_equal(store_set_generation(s, 77), 0);
-		put_wait(s, record_of(OWN, 1, "known", 10, 1, "x"));
-		if (rows[i].was_killed) { /* what is in the log only: a copy of the files as they stand now */
-			char cmd[400];
+/* ---- reads that fail, in SQLite and in the store's own check */
 
-			snprintf(cmd, sizeof(cmd), "cd %s && mkdir was && cp edge.db* was", dir);
-			assert_int_equal(system(cmd), 0);
-			close_store(s);
-			snprintf(cmd, sizeof(cmd), "cd %s && mv was/* . && test -s edge.db-wal",
-				 dir);
-			assert_int_equal(system(cmd), 0);
-		} else {
-			close_store(s);
-		}
-		if (rows[i].is_full)
-			fill_disk();
-		else
-			assert_int_equal(mount(NULL, dir, NULL, MS_REMOUNT | MS_RDONLY, NULL), 0);
-		s = open_store(false);
-		store_get_status(s, &st);
-		assert_true(st.is_broken);
-		assert_int_equal(st.last_error, rows[i].want);
-		assert_true(st.last_text[0]);
-		assert_records(s, "2/1/known@10.1=x ");
-		assert_int_equal(store_get_generation(s, &v), 0);
-		assert_int_equal(v, 77);
-		assert_true(store_set_generation(s, 78) < 0);
-		put(s, record_of(OWN, 1, "news", 10, 2, "y"), &a);
-		WAIT(a.count == 1);
-		assert_int_equal(a.status, rows[i].want);
-		if (rows[i].is_full)
-			unlink(path_of("filler"));
-		else
-			assert_int_equal(mount(NULL, dir, NULL, MS_REMOUNT, NULL), 0);
-		put(s, record_of(OWN, 1, "third", 10, 3, "z"), &b);
-		WAIT(b.count > 0);
-		if (b.status < 0) { /* asked before the disk was mended: once more */
-			put(s, record_of(OWN, 1, "third", 10, 4, "z"), &b);
-			WAIT(b.count == 2);
-		}
-		assert_int_equal(b.status, 0);
-		store_get_status(s, &st);
-		assert_false(st.is_broken);
-		assert_int_equal(store_set_generation(s, 79), 0);
-		assert_int_equal(count_rows("SELECT count(*) FROM record"), 3);
-		close_store(s);
-		assert_int_equal(umount(dir), 0);
-	}
+static int reads, first_bad_read, last_bad_read;
+
+static bool is_read_bad(void)
+{
+	errno = EIO;
+	reads++;
+	return reads >= first_bad_read && reads <= last_bad_read;
+}
+
+static ssize_t failing_pread(int fd, void *buf, size_t len, off_t at)
+{
+	return is_read_bad() ? -1 : pread(fd, buf, len, at);
+}
+
+/* NOLINTBEGIN(bugprone-reserved-identifier): the linker chooses these names */
+ssize_t __real_read(int fd, void *buf, size_t len);
+ssize_t __wrap_read(int fd, void *buf, size_t len);
+ssize_t __wrap_read(int fd, void *buf, size_t len)
+{
+	return is_read_bad() ? -1 : __real_read(fd, buf, len);
+}
+/* NOLINTEND(bugprone-reserved-identifier): as above */
+
+/* Returns false if the start needs fewer reads than `first`. */
+static bool open_with_bad_reads(int first, int last)
+{
+	struct store_status st;
+	struct store *s;
+	bool has_failed;
+
+	shell("rm -f edge.db* && cp sound/* .");
+	reads = 0;
+	first_bad_read = first;
+	last_bad_read = last;
+	s = open_store(false);
+	has_failed = reads >= first;
+	last_bad_read = 0;
+	store_get_status(s, &st);
+	assert_int_equal(st.is_unread, has_failed && last > first);
+	assert_records(s, st.is_unread ? "" : "2/1/known@10.1=x ");
+	put_wait(s, record_of(OWN, 1, "news", 10, 2, "y"));
+	assert_records(s, "2/1/known@10.1=x 2/1/news@10.2=y ");
+	close_store(s);
+	return has_failed;
+}
+
+static void test_open_when_reads_fail_then_the_file_is_not_taken_for_corrupt(void **state)
+{
+	sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
+	int at = 1;
+
+	(void)state;
+	leave_files(true);
+	shell("mkdir sound && cp edge.db* sound");
+	(void)vfs->xSetSystemCall(vfs, "pread", (sqlite3_syscall_ptr)failing_pread);
+	(void)vfs->xSetSystemCall(vfs, "pread64", (sqlite3_syscall_ptr)failing_pread);
+	while (open_with_bad_reads(at, at) && open_with_bad_reads(at, INT_MAX))
+		at++;
+	assert_true(at > 10);
+	(void)vfs->xSetSystemCall(vfs, NULL, NULL);
 }
 
 int main(void)
@@ -392,6 +504,8 @@ int main(void)
 		STORE_TEST(test_close_when_disk_is_broken_then_ends_and_tells),
 		STORE_TEST(test_write_when_disk_is_full_then_enospc_and_retried),
 		STORE_TEST(test_open_when_disk_is_read_only_or_full_then_loads_and_mends),
+		STORE_TEST(test_open_when_corrupt_and_read_only_then_set_aside_later),
+		STORE_TEST(test_open_when_reads_fail_then_the_file_is_not_taken_for_corrupt),
 	};
 
 	/* Before there are threads: mounts made here are gone with the process. */
