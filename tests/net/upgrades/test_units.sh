@@ -186,6 +186,13 @@ job_passes() { edgectl --json backend list | jq -e 'any(.backends[]; .service ==
 diagnoses() { edgectl verify && edgectl hist on && edgectl hist off && systemctl reload edged; }
 reader() { setpriv --reuid 4242 --regid 4242 --groups adm edgectl "$@"; }
 reads_only() { reader service list && reader service set dns udp_idle=9 2>&1 | grep 'read-only access'; }
+starts_read_only() {
+	local folder rc=0
+	systemctl stop edged || return 1
+	for folder in /tmp /var/tmp /var/lib/edge; do mount --bind -o ro $folder $folder || return 1; done
+	systemctl start edged && until_true 90 answers && edgectl --json status | jq -e .store.is_broken || rc=1
+	systemctl stop edged && umount /tmp /var/tmp /var/lib/edge && systemctl start edged && until_true 90 answers && return $rc
+}
 # The script runs as a command of edgefwd's unit, so the same restrictions apply to it.
 edgefwd_is_confined() {
 	local drop_in=/run/systemd/system/edgefwd.service.d/confined.conf
@@ -252,6 +259,7 @@ if [ "$VM_BOOT" = 1 ]; then
 	ok 'diagnostic commands and a reload work under the filter' until_true 60 diagnoses
 	ok 'a member of the read-only group can read but not write' reads_only
 	ok 'edgefwd is filtered, cannot write to /run, and can still create WireGuard devices' edgefwd_is_confined
+	ok 'edged starts while its state and /tmp are read-only' starts_read_only
 	ok 'a table grows inside both sandboxes' grows
 	ok 'edgeproxy does not run without a proxied backend' until_true 30 proxy_rests
 	ok '  and serves one from services.d, on a low port' proxies
