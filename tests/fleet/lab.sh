@@ -6,6 +6,7 @@
 export LAB_CROWDED=1
 . tests/net/net.sh
 . tests/lab/paths.sh
+. tests/lab/disk.sh
 
 # The clients of region R own 100.(64+R).0.0/16 and 2001:db8:(64+R)::/48. Replies to forged sources end at the router.
 add_region() { # NAME
@@ -30,6 +31,7 @@ add_node() { # NAME edge|worker|both
 	lab_node "$1" "${1%-*}"
 	r=${LAB_REGION_IDX[${1%-*}]} i=${LAB_NODE_IDX[$1]}
 	ROLE[$1]=$2
+	disk_mount "$1" || return 1
 	# The first route lets the tunnels survive a fault of the default route.
 	lab_in "$1" ip -b - <<<"route add 10.0.0.0/13 via 10.$r.$i.1
 		link add br0 up address 02:88:00:00:00:01 mtu 1400 type bridge
@@ -163,6 +165,18 @@ switches_of() { # NODE
 	echo "r-${1%-*}"
 	[[ ${LAB_EXTRA[$1]} != *site_device* ]] || echo site
 }
+
+# The disk becomes full under a running edged, which notices it at its next change.
+fill_disk() { # NODE
+	soon disk_cut_log "$1" && disk_break "$1" full && soon changes_in_memory "$1" && soon disk_is_reported "$1" true
+}
+changes_in_memory() { # NODE
+	disk_break "$1" full && lab_ctl "$1" filter add deny 192.0.2.254/32 && lab_ctl "$1" filter rm 192.0.2.254/32 | grep 'not durable'
+}
+restart_on_bad_disk() { # NODE FAULT SIGNAL
+	soon disk_cut_log "$1" && lab_kill "$1" edged "$3" && disk_break "$1" "$2" && start_edged "$1" && soon disk_is_reported "$1" true
+}
+repair_disk() { disk_repair "$1" && soon disk_is_reported "$1" false; } # NODE
 
 toggle_site() {
 	if lab_in site ip link show br0 up | grep -q .; then lab_in site ip link set br0 down; else lab_in site ip link set br0 up; fi

@@ -105,6 +105,23 @@ fault(
     **ONLY_EDGE,
 )
 
+# ---- Disks. A node that runs from memory may lose no flow.
+
+for name, command in {
+    "full": "fill_disk {node}",
+    "full-restart": "restart_on_bad_disk {node} full KILL",
+    "no-inodes-restart": "restart_on_bad_disk {node} no-inodes USR1",
+    "read-only-restart": "restart_on_bad_disk {node} read-only KILL",
+}.items():
+    fault(
+        "disk",
+        f"disk-{name}",
+        "",
+        *(series.bad_disk(node, command) for node in (EDGE, WORKER)),
+        hits=lambda backend: False,
+        needs="old=none",
+    )
+
 fault("series", "series", "", script=series.run)
 
 # ---- The paths between regions. No backend fails, so no established flow may break.

@@ -19,6 +19,7 @@ SLACK = 10, 8192, 10, 10
 
 DATABASE = "$LAB_DIR/{node}/state/edge.db"
 BOOT = "start_edgefwd {node} && start_edged {node}"
+REPAIR = "repair_disk {node}"
 
 
 def while_edged_is_dead(command):
@@ -37,6 +38,10 @@ EVENTS = {
             f"head -c 20000 /dev/urandom 1<>{DATABASE} && rm -f {DATABASE}-wal"
         ),
     ),
+    "disk-full": Event("", f"fill_disk {{node}} && {REPAIR}"),
+    "disk-read-only-restart": Event(
+        "", f"restart_on_bad_disk {{node}} read-only KILL && {REPAIR}"
+    ),
     "keys-rotated": Event("", "rotate_keys {node}"),
     "drained": Event(
         "drain",
@@ -51,6 +56,9 @@ EVENTS = {
     ),
     "cut-off": Event("end", "unplug {node} && sleep 3 && plug {node}"),
     "rebooted": Event("end", f"shut_down {{node}} && {BOOT}"),
+    "rebooted-disk-full": Event(
+        "end", f"shut_down {{node}} && disk_break {{node}} full && {BOOT} && {REPAIR}"
+    ),
     "rebooted-blank": Event("end", f"shut_down {{node}} && rm {DATABASE}* && {BOOT}"),
 }
 
@@ -62,6 +70,13 @@ def unplugged(backend, node):
     backend.mesh.lab(f"plug {node}")
 
 
+@step
+def bad_disk(backend, node, command):
+    backend.mesh.lab(command.format(node=node))
+    yield
+    backend.mesh.lab(REPAIR.format(node=node))
+
+
 def schedule(mesh, random):
     """Yield each event with its node, once in every pass."""
     # A restart would hide a leak, so the last node of a large mesh has none.
@@ -71,6 +86,9 @@ def schedule(mesh, random):
             if name == "site-toggled" and mesh.layout["mesh"] != "site":
                 continue
             node = random.choice(names)
+            # The last release does not start on a bad disk.
+            if "disk" in name and mesh.old:
+                continue
             # With summaries, only the nodes of its region can refill a database.
             is_alone = sum(n.region == node.split("-")[0] for n in mesh.nodes) == 1
             if "database" in name and is_alone and mesh.layout["gossip"] != "flat":
