@@ -20,13 +20,23 @@ WERROR  ?= $(if $(CI),-Werror)
 CC     := gcc
 CLANG  := clang
 OUT    := build/$(if $(SAN),$(SAN),std)
+BIN    := $(OUT)
 
-PKGS       := libbpf libuv msgpack sqlite3 libsodium inih jansson libmnl libacl
-PKGS_LOADED := libcurl # by the program when it needs it: edge/health/libcurl.h
+# A new program needs its name here, its objects in a rule at the end of this file, and a page in docs/man.
+PROGRAMS := edged edgefwd edgectl edgemon edgelabels edgeproxy
+
 # Debian 12 calls it msgpack, later releases msgpack-c.
-PKGS       := $(if $(shell pkg-config --exists msgpack 2>/dev/null && echo y),$(PKGS),$(PKGS:msgpack=msgpack-c))
-PKG_CFLAGS := $(shell pkg-config --cflags $(PKGS) $(PKGS_LOADED) 2>/dev/null)
-PKG_LIBS   := $(shell pkg-config --libs $(PKGS) 2>/dev/null) -lelf -lz -lm -lresolv
+MSGPACK    := $(if $(shell pkg-config --exists msgpack 2>/dev/null && echo y),msgpack,msgpack-c)
+# Distributions differ in these libraries, so `make stage` links them statically. Their licences must permit that without further
+# duties, which rules out the LGPL. BUNDLED_DEBS has the Debian packages with their licences; uthash is only a header.
+BUNDLED      := libbpf libuv $(MSGPACK) sqlite3 libsodium inih jansson
+BUNDLED_DEBS := libbpf-dev libuv1-dev libmsgpack-dev libsqlite3-dev libsodium-dev libinih-dev libjansson-dev uthash-dev
+BUNDLED_LIBS := $(shell pkg-config --libs $(BUNDLED) 2>/dev/null)
+# These have the same names everywhere. packaging/deb/control lists their packages.
+SHARED     := libmnl libacl
+PKGS_LOADED := libcurl # by the program when it needs it: edge/health/libcurl.h
+PKG_CFLAGS := $(shell pkg-config --cflags $(BUNDLED) $(SHARED) $(PKGS_LOADED) 2>/dev/null)
+PKG_LIBS   := $(BUNDLED_LIBS) $(shell pkg-config --libs $(SHARED) 2>/dev/null) -lelf -lz -lm -lresolv
 
 WARN   := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla -Wconversion $(WERROR)
 CFLAGS ?= -O2 -g
@@ -57,11 +67,11 @@ LIB_OBJ  := $(LIB_SRC:%.c=$(OUT)/%.o)
 CTL_OBJ  := $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard cmd/edgectl/*.c)))
 BPF_SRC  := $(sort $(wildcard bpf/*.bpf.c))
 BPF_SKEL := $(BPF_SRC:bpf/%.bpf.c=$(OUT)/bpf/%.skel.h)
-PROGS    := $(addprefix $(OUT)/,edged edgefwd edgectl edgemon edgelabels edgeproxy)
+PROGS    := $(addprefix $(BIN)/,$(PROGRAMS))
 
-.PHONY: all deps install deb check-deb clean help FORCE
+.PHONY: all deps install stage install-bundled deb tarball dist check-deb clean help FORCE
 
-all: ## build the product: edged, edgefwd, edgemon, edgelabels, edgeproxy, edgectl
+all: ## build the programs
 all: $(PROGS)
 
 deps: ## install what is missing (apt, as root)
@@ -71,10 +81,10 @@ install: ## install into DESTDIR and PREFIX
 install: $(PROGS)
 	install -d $(addprefix $(DESTDIR)$(PREFIX)/,sbin bin share/man/man5 share/man/man8 share/doc/edge lib/systemd/system \
 		lib/systemd/system-generators lib/sysusers.d share/bash-completion/completions $(ZSH_DIR))
-	install -m 755 $(OUT)/edged $(OUT)/edgefwd $(OUT)/edgemon $(OUT)/edgelabels $(OUT)/edgeproxy $(DESTDIR)$(PREFIX)/sbin
-	install -m 755 $(OUT)/edgectl $(DESTDIR)$(PREFIX)/bin
+	install -m 755 $(filter-out %/edgectl,$(PROGS)) $(DESTDIR)$(PREFIX)/sbin
+	install -m 755 $(BIN)/edgectl $(DESTDIR)$(PREFIX)/bin
 	install -m 644 docs/man/*.5 $(DESTDIR)$(PREFIX)/share/man/man5
-	install -m 644 $(PROGS:$(OUT)/%=docs/man/%.8) $(DESTDIR)$(PREFIX)/share/man/man8
+	install -m 644 $(PROGRAMS:%=docs/man/%.8) $(DESTDIR)$(PREFIX)/share/man/man8
 	for p in edge.conf edge.services; do echo ".so man5/$$p.5" > $(DESTDIR)$(PREFIX)/share/man/man8/$$p.8; done
 	echo ".so man8/edgectl.8" > $(DESTDIR)$(PREFIX)/share/man/man8/edge.8
 	install -m 644 README.md CHANGELOG.md LICENSE packaging/edge.conf.example $(DESTDIR)$(PREFIX)/share/doc/edge
@@ -89,13 +99,44 @@ DOC_FILES = $(shell find docs ! -type d) packaging/fail2ban.conf packaging/float
 # Where Debian's zsh looks.
 ZSH_DIR = share/zsh/$(if $(filter /usr,$(PREFIX)),vendor-completions,site-functions)
 
-DEB = build/edge_$(VERSION)_$(shell dpkg --print-architecture).deb
-deb: ## build/edge_VERSION_amd64.deb, for Debian 12: what `make install` installs
-deb: $(PROGS)
-	$(Q)rm -rf $(DEB).root
-	$(Q)$(MAKE) --no-print-directory -s install DESTDIR=$(abspath $(DEB).root) PREFIX=/usr
-	$(Q)packaging/deb/build.sh $(DEB).root $(VERSION) $(DEB)
+# Portable programs are built with Debian 12's libraries. Another architecture or a newer Debian needs a copy of them.
+HOST_ARCH := $(shell dpkg --print-architecture 2>/dev/null)
+ARCH      := $(HOST_ARCH)
+IS_CROSS  := $(filter-out $(HOST_ARCH),$(ARCH))$(shell . /etc/os-release; [ "$$ID" != debian ] || [ "$$VERSION_ID" = 12 ] || echo y)
+SYSROOT   := /
+DEB       = build/edge_$(VERSION)_$(ARCH).deb
+TARBALL   = build/edge_$(VERSION)_$(ARCH).tar.gz
+stage_into = rm -rf $(1) && $(MAKE) -s stage DESTDIR=$(abspath $(1)) PREFIX=$(2)
+
+# The programs are linked each time and beside DESTDIR, so they have the current libraries, and two builds do not meet.
+stage: ## like install, but with portable, stripped programs and their libraries' licences (ARCH=amd64 or arm64)
+	$(if $(DESTDIR),,$(error stage: DESTDIR is empty, expected a folder))
+	$(Q)rm -rf $(DESTDIR:/=).programs
+	$(Q)+umask 022 && $(if $(IS_CROSS),packaging/cross_make.sh $(ARCH),$(MAKE) -s) install-bundled \
+		BIN=$(DESTDIR:/=).programs DESTDIR=$(DESTDIR) PREFIX=$(PREFIX) VERSION=$(VERSION)
+	$(Q)rm -r $(DESTDIR:/=).programs
+install-bundled: ALL_LDFLAGS += -s
+install-bundled: PKG_LIBS := -Wl,-Bstatic $(patsubst -luv,$(filter -luv%,$(shell pkg-config --libs libuv-static 2>/dev/null)),$(BUNDLED_LIBS)) \
+                             -Wl,-Bdynamic $(filter-out $(BUNDLED_LIBS),$(PKG_LIBS))
+install-bundled: install
+	packaging/licenses.sh $(SYSROOT) $(BUNDLED_DEBS) > $(DESTDIR)$(PREFIX)/share/doc/edge/THIRD-PARTY-LICENSES
+stage deb tarball: $(if $(IS_CROSS),,$(PROGS))
+
+deb: ## build/edge_VERSION_ARCH.deb, for Debian 12 and 13
+	$(Q)+$(call stage_into,$(DEB).root,/usr)
+	$(Q)packaging/deb/build.sh $(DEB).root $(VERSION) $(ARCH) $(DEB)
 	$(Q)rm -r $(DEB).root
+tarball: ## build/edge_VERSION_ARCH.tar.gz, with an installer for other systems that have glibc and systemd
+	$(Q)+$(call stage_into,$(TARBALL).root,/usr/local)
+	$(Q)packaging/tarball/build.sh $(TARBALL).root $(VERSION) $(ARCH) $(TARBALL)
+	$(Q)rm -r $(TARBALL).root
+dist: ## build/dist: the package and the tarball for amd64 and arm64, and their checksums
+dist: $(if $(IS_CROSS),,$(PROGS))
+	$(Q)rm -rf build/dist build/dist.new && mkdir -p build/dist.new
+	$(Q)+for arch in amd64 arm64; do name=build/dist.new/edge_$(VERSION)_$$arch; \
+		$(MAKE) -s deb tarball ARCH=$$arch VERSION=$(VERSION) DEB=$$name.deb TARBALL=$$name.tar.gz || exit; done
+	$(Q)cd build/dist.new && sha256sum edge_* > SHA256SUMS
+	$(Q)mv build/dist.new build/dist && ls build/dist/*
 check-deb: ## Debian's own checks of the package
 check-deb: deb
 	$(Q)packaging/deps.sh lintian:lintian
@@ -141,24 +182,18 @@ $(OUT)/libedge.a: $(LIB_OBJ)
 define LINK
 $(call say,LD,$@)
 @mkdir -p $(@D)
-$(Q)$(CC) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $(filter %.o %.a,$^) $(PKG_LIBS)
+$(Q)$(CC) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $(filter %.o,$^) $(filter %.a,$^) $(PKG_LIBS)
 endef
-$(OUT)/edged: $(OUT)/cmd/daemon/main.o $(OUT)/libedge.a
-	$(LINK)
-$(OUT)/edgefwd: $(OUT)/cmd/forwarder/main.o $(OUT)/libedge.a
-	$(LINK)
-# Of the libraries only what it calls: it starts with each edged, and stays.
-$(OUT)/edgemon: ALL_LDFLAGS += -Wl,--as-needed
-$(OUT)/edgemon: $(OUT)/cmd/monitor/main.o $(OUT)/libedge.a
-	$(LINK) -lmicrohttpd -lseccomp
-$(OUT)/edgelabels: ALL_LDFLAGS += -Wl,--as-needed
-$(OUT)/edgelabels: $(OUT)/cmd/labels/main.o $(OUT)/libedge.a
-	$(LINK) -lcurl
-$(OUT)/edgeproxy: ALL_LDFLAGS += -Wl,--as-needed
-$(OUT)/edgeproxy: $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard cmd/proxy/*.c))) $(OUT)/libedge.a
-	$(LINK)
-$(OUT)/edgectl: $(CTL_OBJ) $(OUT)/libedge.a
-	$(LINK)
+$(BIN)/edged: $(OUT)/cmd/daemon/main.o
+$(BIN)/edgefwd: $(OUT)/cmd/forwarder/main.o
+$(BIN)/edgectl: $(CTL_OBJ)
+$(BIN)/edgemon: $(OUT)/cmd/monitor/main.o
+$(BIN)/edgelabels: $(OUT)/cmd/labels/main.o
+$(BIN)/edgeproxy: $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard cmd/proxy/*.c)))
+# Each program gets only the libraries that it calls.
+$(PROGS): ALL_LDFLAGS += -Wl,--as-needed
+$(PROGS): $(OUT)/libedge.a
+	$(LINK) -lmicrohttpd -lseccomp -lcurl
 
 include tests/tests.mk
 

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Without /etc/edge/edge.conf the units do nothing, so they can be enabled and started here.
 set -e
-conf=/etc/edge/edge.conf
+. packaging/lifecycle.sh
 
 [ "$1" != configure ] || systemd-sysusers edge.conf
 case $1 in
@@ -16,16 +16,15 @@ configure | abort-remove)
 	done
 	# Also on a node whose daemons are stopped. edged reports an error itself, and it must not fail the installation.
 	[ ! -e $conf ] || edged --restrict-keys -c $conf || true
-	[ -d /run/systemd/system ] || exit 0
+	has_systemd || exit 0
 	systemctl --system daemon-reload
 	if [ -e $conf ] && ! edged --check -c $conf >/dev/null; then
 		echo "edge: $conf is not valid for this version, so the daemons were not restarted. Fix the error above, then run: systemctl restart edgefwd edged" >&2
 		exit 0
 	fi
-	# Packets flow meanwhile, if edgefwd is first. Who has run since the boot and does not now was stopped, and stays so.
+	# /run/edge shows that the daemons have run since the boot.
 	action=restart
 	[ "$1" != configure ] || [ ! -d /run/edge ] || action=try-restart
-	deb-systemd-invoke $action edgefwd.service || true
-	deb-systemd-invoke $action edged.service || true
+	restart_daemons deb-systemd-invoke $action || true
 	;;
 esac

@@ -1,27 +1,17 @@
 #!/bin/sh
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 set -e
-conf=/etc/edge/edge.conf
+. packaging/lifecycle.sh
 
 case $1 in
-remove)
-	rm -rf /run/edge
-	[ ! -d /run/systemd/system ] || systemctl --system daemon-reload
-	;;
+remove) forget_units ;;
 purge)
-	deb-systemd-helper purge edgefwd.service edged.service >/dev/null
-	# The device of `mesh init` and `mesh join` holds the private key, and would keep its tunnels open.
-	# Without systemd, this may be a chroot, and the device would be the host's.
-	if [ -d /run/systemd/system ] && grep -qsE '^device *= *edge0( |$)' $conf && grep -q '^wireguard_key *=' $conf; then
-		ip link del dev edge0 2>/dev/null || true
+	# If the tarball has replaced the package, the node is the tarball's.
+	if has_tarball; then
+		echo 'edge: the configuration and the state stay, because the installation in /usr/local uses them' >&2
+		exit 0
 	fi
-	rm -rf /etc/edge /var/lib/edge
-	rmdir /run/wireguard 2>/dev/null || true # other tunnels may use it
-	# A later group with the same number must not inherit the hook's token.
-	if getent group edge-hook >/dev/null; then find /etc -xdev -group edge-hook -exec chgrp -h root {} + || true; fi
-	# userdel refuses a user who still has a process, and says so. The purge must finish anyway.
-	if getent passwd edge >/dev/null; then userdel edge || true; fi
-	if getent passwd edge-hook >/dev/null; then userdel edge-hook || true; fi
-	if getent group edge >/dev/null; then groupdel edge || true; fi # it outlives its user while it has other members
+	deb-systemd-helper purge edgefwd.service edged.service >/dev/null
+	purge_node
 	;;
 esac

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # The contents of the Debian package: the manual, its dependencies, and the restrictions in its units.
 # tests/net/upgrades/test_units.sh installs the package and checks the effect of the restrictions.
+# Limit: 1200 s: on Debian 13, it compiles the programs again for Debian 12
 set -u
 # shellcheck source=tests/lib/tap.sh
 . tests/lib/tap.sh
@@ -12,8 +13,8 @@ units=$dir/root/usr/lib/systemd/system
 
 # GIT_DIR hides the history, as in a tarball. The version stays, because other tests are using the programs.
 builds() {
-	env -u MAKEFLAGS -u MAKELEVEL -u DEBFULLNAME -u DEBEMAIL -u SOURCE_DATE_EPOCH GIT_DIR="$dir/none" \
-		make -s deb VERSION="$(packaging/version.sh)" DEB="$dir/edge.deb" && dpkg-deb -x "$dir/edge.deb" "$dir/root"
+	env -u MAKEFLAGS -u MAKELEVEL -u DEBFULLNAME -u DEBEMAIL -u SOURCE_DATE_EPOCH GIT_DIR="$dir/none" DPKG_DEB_COMPRESSOR_TYPE=none \
+		make -s deb VERSION="$(packaging/version.sh)" DEB="$dir/edge.deb" LDFLAGS=-Wl,--trace >"$dir/linked" && dpkg-deb -x "$dir/edge.deb" "$dir/root"
 }
 ok 'the package builds without a git history' builds
 ok 'it contains the whole manual' diff -r docs "$doc/docs"
@@ -36,6 +37,33 @@ depends() { # PACKAGE...
 	for package; do [[ $all = *", $package,"* ]] || { echo "$package is missing from$all"; return 1; }; done
 }
 ok 'it depends on ethtool, ip, wg, kill, systemctl and libcurl' depends ethtool iproute2 wireguard-tools procps systemd libcurl4
+
+# Every distribution of the requirements page has these libraries under these names.
+declare -A package_of=([libacl.so.1]=libacl1 [libcurl.so.4]=libcurl4 [libelf.so.1]=libelf1 [libmicrohttpd.so.12]=libmicrohttpd12
+	[libmnl.so.0]=libmnl0 [libseccomp.so.2]=libseccomp2 [libz.so.1]=zlib1g)
+needs_common_libraries() {
+	local library libraries
+	libraries=$(readelf -d "$dir"/root/usr/*bin/* | grep -oP 'NEEDED.*\[\K[^]]+' | sort -u) || return 1
+	for library in $libraries; do
+		case $library in
+		libc.so.6 | libm.so.6 | libresolv.so.2 | ld-linux*) ;;
+		*) depends "${package_of[$library]:-a package with $library}" && grep -F "$library" docs/how-to/install.md || return 1 ;;
+		esac
+	done
+}
+ok '... on the few libraries that the programs load, which the manual lists' needs_common_libraries
+ok '... and on a glibc that RHEL 9 has' depends 'libc6 (>= 2.34)'
+
+# gcc's and glibc's own archives have an exception from their licences.
+has_licenses() {
+	local archive archives
+	archives=$(grep -oP '/\Klib[^/]+\.a$' "$dir/linked" | grep -vE '^lib(edge|gcc|c_nonshared|pthread|dl|rt)\.a' | sort -u) || return 1
+	for archive in $archives; do
+		grep -iE "^  (lib)?$(sed -E 's/^lib//; s/(_a|c)?\.a$//' <<<"$archive")[^ ]* [0-9]" "$doc/THIRD-PARTY-LICENSES" ||
+			{ echo "$archive is linked, but has no licence"; return 1; }
+	done
+}
+ok 'it has the licence of each library that is linked statically' has_licenses
 
 sets() { # UNIT KEY=VALUE...: the unit has exactly this one line for each key
 	local line

@@ -13,8 +13,8 @@ is_arm64() { readelf -h "$out/$1" | grep 'Machine:.*AArch64'; }
 # The opcode, registers and offset of an atomic 32-bit exchange, and its immediate.
 has_barriers() { od -An -v -tx1 -w8 $out/bpf/dp.bpf.o | grep -q '^ c3 .. .. .. e1 00 00 00$'; }
 
-ok 'it builds' tests/platforms/make_arm64.sh -j1 CFLAGS=-O0 OUT=$out all
-for program in edged edgefwd edgemon edgelabels edgeproxy edgectl; do ok "$program is an arm64 program" is_arm64 $program; done
+ok 'it builds' packaging/cross_make.sh arm64 -j1 WERROR=-Werror CFLAGS=-O0 OUT=$out all
+for program in $(sed -n 's/^PROGRAMS := //p' Makefile); do ok "$program is an arm64 program" is_arm64 "$program"; done
 ok 'its BPF programs have memory barriers' has_barriers
 ok '... and this kernel loads them' env OUT=$out tests/bpf/stats.sh
 tap_end

@@ -10,7 +10,7 @@ LAB_NODES=()
 
 purge_leaves() { # DEVICE-COUNT [SED-SCRIPT for edge.conf]
 	install -D <(sed "${2:-}" "$LAB_DIR/edge.conf") "$LAB_DIR/fra-1/etc/edge/edge.conf" &&
-		on fra-1 env DPKG_MAINTSCRIPT_PACKAGE=edge sh -s purge <packaging/deb/postrm.sh &&
+		on fra-1 env DPKG_MAINTSCRIPT_PACKAGE=edge sh -s purge < <(. packaging/archive.sh && with_lifecycle packaging/deb/postrm.sh) &&
 		is "$(on fra-1 ip -br link | grep -c '^edge0 ')" "$1"
 }
 ok 'mesh init writes the configuration' on fra-1 edgectl mesh init --region fra --no-start
