@@ -278,6 +278,7 @@ int ctl_quarantine_release(struct agent *agent, const struct ctl_args *a,
 {
 	int rc = agent_quarantine_release(agent, a->spec, e);
 
+	q->receipt->has_changed = !rc;
 	if (!rc)
 		q->cb(0, "released from quarantine and applied again", q->arg);
 	return rc;

@@ -132,7 +132,7 @@ static uint32_t hash_command(const char *method, const struct ctl_args *a)
 	msgpack_sbuffer packed = {0};
 	uint32_t hash;
 
-	essential.has &= ~CTL_CHANGE;
+	essential.has &= ~CTL_SETUP;
 	if (!strcmp(method, "publish")) /* edgectl describes a backend differently once it exists */
 		essential.has &= ~CTL_BIT(items);
 	qsort(essential.policy.text, essential.policy.count, sizeof(essential.policy.text[0]),
@@ -149,6 +149,7 @@ struct agent_request ctl_ask_request(struct ctl_ask *ask, const struct ctl_args 
 				  .guard_s = (uint32_t)a->guard,
 				  .is_root = a->is_root,
 				  .is_forced = a->force,
+				  .is_if_needed = a->if_needed,
 				  .may_move_ports = !strcmp(a->verb, "force")};
 
 	if (a->guard)
@@ -173,6 +174,7 @@ void ctl_key_change(struct ctl_out *o, const char *key, uint32_t id)
 
 void ctl_put_receipt(struct ctl_out *o, const struct agent_receipt *r)
 {
+	ctl_key_bool(o, "changed", r->has_changed);
 	if (r->change_id)
 		ctl_key_change(o, "change", r->change_id);
 	if (r->warning[0])
@@ -183,7 +185,8 @@ void ctl_ask_text(struct ctl_ask *ask, const char *text)
 {
 	if (ctl_ask_begin(ask)) {
 		ctl_key_text(&ask->peer->out, "text", text);
-		ctl_put_receipt(&ask->peer->out, &ask->receipt);
+		if (ask->method->change)
+			ctl_put_receipt(&ask->peer->out, &ask->receipt);
 	}
 	ctl_ask_end(ask);
 }

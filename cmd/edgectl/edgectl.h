@@ -95,6 +95,8 @@ int ectl_parse(int argc, char **argv, struct ectl_line *line, struct err *e);
 void ectl_help(const struct ectl_line *l);
 
 /* ---- request.c */
+/* What the command has done. ectl_print_json() reports it as `changed`. */
+extern enum ectl_effect { ECTL_EFFECT_UNKNOWN, ECTL_UNCHANGED, ECTL_CHANGED } ectl_effect;
 /* The ordinary command: one call of its method, shown. */
 int ectl_ask_once(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		  struct err *e);
@@ -250,6 +252,8 @@ int ectl_move_ports(const struct ectl_line *l, struct ctl_client *c, enum ectl_e
 #define ECTL_GUARD \
 	{"guard", "DURATION", "watch the clients for this time, and revert the change if it harms them", \
 	 ECTL_PARAM(guard), .unit = ECTL_SECONDS}
+#define ECTL_IF_NEEDED \
+	{"if-needed", NULL, "succeed if the result is already there, and fail if something different is", ECTL_FLAG(if_needed)}
 #define ECTL_CHANGE_OPTIONS \
 	{"force", NULL, "do not ask for confirmation, and override protect=on", ECTL_COMMON(is_forced)}, ECTL_MESSAGE, ECTL_GUARD
 /* clang-format on */

@@ -4,220 +4,12 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "cmd/config/conf.h"
-#include "cmd/edgectl/port_test.h"
 #include "cmd/mesh/invites.h"
 #include "cmd/rpc/wire.h"
 #include "edge/os/resolve.h"
-#include "edge/os/run.h"
 #include "edge/base/duration.h"
-
-#define START_S 90     /* until edged answers; systemd gives edgefwd this long to start first */
-#define HEARD_S 60     /* and until another node is heard */
-#define REMOVED_S 4    /* and until records are compared */
-#define FIRST_USES 100 /* of the token that a new mesh begins with */
-
-/* ---- init and join */
-
-/* Returns true if the caller should wait for the daemons. Under systemd, that wait also reports a failed start. */
-static bool is_started(const struct ectl_line *l, struct err *e)
-{
-	const struct mesh_node_options *o = l->options;
-	const char *const enable[] = {"systemctl", "enable", "edgefwd", "edged", NULL};
-	const char *const start[] = {"systemctl", "start", "--no-block", "edgefwd", "edged", NULL};
-
-	if (o->public_if.count && !o->vip_prefix.count && !o->share.count)
-		fputs("edgectl: warning: this edge announces no VIP until you set vip_prefix "
-		      "in " MESH_CONF "\n",
-		      stderr);
-	mesh_warn_of_resets("attaching");
-	if (o->is_no_start) {
-		mesh_say(l, "wrote /etc/edge; start the node with 'systemctl enable --now edgefwd "
-			    "edged'");
-		return false;
-	}
-	if (!run_program_within(START_S, enable, NULL, NULL, 0, e) &&
-	    !run_program_within(START_S, start, NULL, NULL, 0, e))
-		return true;
-	mesh_say(l,
-		 "wrote /etc/edge, but could not start the daemons (%s): start edgefwd, then edged",
-		 e->text);
-	return !access("/run/systemd/system", F_OK);
-}
-
-static bool is_forwarding(struct ctl_client *c, struct err *e)
-{
-	const msgpack_object *status;
-
-	return !ectl_brief_status(c, &status, e) &&
-	       ectl_bool(ectl_get(status, "forwarder"), "is_up");
-}
-
-static struct ctl_client *wait_for_edged(const struct ectl_line *l, struct err *e)
-{
-	bool has_edged = false;
-
-	for (int i = 0; i < START_S * 5; i++) {
-		struct ctl_client *c = NULL;
-
-		has_edged = !ctl_connect(l->socket, &c, e);
-		if (has_edged && is_forwarding(c, e))
-			return c;
-		ctl_disconnect(c);
-		usleep(200000);
-	}
-	(void)err_set(e, -ETIMEDOUT,
-		      "wrote /etc/edge, but %s does not respond: run 'edgectl doctor', "
-		      "and read 'journalctl -u edgefwd -u edged'",
-		      has_edged ? "edgefwd" : "edged");
-	return NULL;
-}
-
-static int run_init(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit *ret_exit,
-		    struct err *e)
-{
-	const struct mesh_node_options *o = l->options;
-	struct ctl_args invite = {.has = CTL_BIT(count), .count = o->uses ? o->uses : FIRST_USES};
-	struct mesh_setup s;
-	struct ctl_client *c;
-	int rc;
-
-	(void)none;
-	(void)ret_exit;
-	rc = mesh_setup_begin(l->options, NULL, &s, e) || mesh_try_wireguard(e) ||
-	     mesh_setup_write(&s, e);
-	if (!rc)
-		port_test_warn_wireguard(&s.endpoint, s.endpoint_port);
-	explicit_bzero(&s, sizeof(s));
-	if (rc || !is_started(l, e))
-		return rc ? CTL_REFUSED : 0;
-	c = wait_for_edged(l, e);
-	rc = c ? mesh_print_invitation(l, c, &invite, e) : CTL_REFUSED;
-	if (c)
-		port_test_warn_gossip();
-	ctl_disconnect(c);
-	return rc;
-}
-
-struct joined {
-	char name[MODEL_NAME_MAX]; /* of this node */
-	size_t heard;		   /* live nodes that have sent a message since edged started */
-	bool is_removed, is_name_taken;
-};
-
-static int look_at_nodes(const struct ectl_line *l, struct ctl_client *c, bool is_shown,
-			 struct joined *j, struct err *e)
-{
-	const struct ctl_args none = {0};
-	char name[ECTL_TEXT_MAX];
-	const msgpack_object *result;
-	int rc = ectl_call(c, "node.list", &none, &result, e);
-
-	j->heard = 0;
-	if (rc)
-		return rc;
-	for (size_t k = 0; k < ectl_count(result, "nodes"); k++) {
-		const msgpack_object *n = ectl_at(result, "nodes", k);
-
-		if (ectl_bool(n, "is_self"))
-			j->is_removed = ectl_bool(n, "is_removed");
-		if (ectl_bool(n, "is_self") || strcmp(ectl_str(n, "state"), "alive") != 0)
-			continue;
-		j->is_name_taken |=
-			!strcmp(ectl_text(n, "name", name), j->name) && !ectl_bool(n, "is_removed");
-		if (!ectl_has(n, "heard_ms"))
-			continue;
-		if (is_shown && !l->is_json)
-			ectl_line("%s %s (%s)", j->heard ? "       " : "joined:", name,
-				  ectl_str(n, "region"));
-		j->heard++;
-	}
-	if (is_shown && l->is_json)
-		ectl_print_json(ctl_to_json(result));
-	return 0;
-}
-
-/* The first records show whether this node was removed, and a name conflict that the inviting node missed: an older release does
- * not check names. */
-static int report_join(const struct ectl_line *l, struct ctl_client *c, struct joined *j,
-		       struct err *e)
-{
-	int rc = 0;
-
-	/* A node that has responded can be suspect for a moment. Only the time in contact counts for the comparison. */
-	for (int with = 0, without = 0;
-	     !rc && !(with && j->is_removed) && with <= REMOVED_S * 2 && without < HEARD_S * 2;) {
-		usleep(with || without ? 500000 : 0);
-		rc = look_at_nodes(l, c, false, j, e);
-		if (j->heard)
-			with++;
-		else
-			without++;
-	}
-	if (rc)
-		return rc;
-	if (j->is_removed)
-		(void)err_set(
-			e, -EPERM,
-			"this node was removed from the mesh, and the other nodes ignore it: run "
-			"'edgectl node restore %s' on another node",
-			j->name);
-	else if (j->is_name_taken)
-		(void)err_set(e, -EEXIST,
-			      "this node has joined, but another node is also named %s: run "
-			      "'edgectl mesh "
-			      "leave --yes', and join again with another --name",
-			      j->name);
-	else if (!j->heard)
-		(void)err_set(
-			e, -ETIMEDOUT,
-			"this node is set up, but no other node has responded yet: run 'edgectl "
-			"status' to see why");
-	else
-		return look_at_nodes(l, c, true, j, e);
-	return CTL_REFUSED;
-}
-
-static int run_join(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit *ret_exit,
-		    struct err *e)
-{
-	const struct mesh_node_options *o = l->options;
-	struct joined j = {0};
-	struct mesh_token t;
-	struct mesh_setup s;
-	struct ctl_client *c;
-	sigset_t before;
-	int rc;
-
-	(void)none;
-	(void)ret_exit;
-	rc = mesh_take_token(o->token, &t, e) || mesh_setup_begin(o, &t, &s, e);
-	if (!rc) {
-		if (!s.is_behind_nat)
-			port_test_warn_wireguard(&s.endpoint, s.endpoint_port);
-		/* A signal must neither leave the tunnel behind nor lose a use of the token. */
-		mesh_hold_signals(&before);
-		rc = mesh_ask(&s, e) || mesh_setup_write(&s, e);
-		(void)sigprocmask(SIG_SETMASK, &before, NULL);
-		memcpy(j.name, s.name, sizeof(j.name));
-	}
-	explicit_bzero(&s, sizeof(s));
-	explicit_bzero(&t, sizeof(t));
-	if (rc || !is_started(l, e))
-		return rc ? CTL_REFUSED : 0;
-	c = wait_for_edged(l, e);
-	if (c)
-		port_test_warn_gossip();
-	rc = c ? report_join(l, c, &j, e) : CTL_REFUSED;
-	if (!rc && o->replace)
-		rc = mesh_replace(c, o->replace, l->is_forced, e);
-	ctl_disconnect(c);
-	return rc;
-}
-
-/* ---- the commands */
 
 static bool has_before(const struct ectl_texts *list, size_t i)
 {
@@ -385,6 +177,8 @@ static void show_tokens(const msgpack_object *r)
 	 NODE(endpoint)},                                                                          \
 	{"mtu", "BYTES", "MTU of the mesh device (default: 80 below the network's, at most 1420)", \
 	 NODE(mtu), .max = MESH_MTU_MAX},                                                          \
+	{"if-needed", NULL, "succeed if this machine already has these settings, and fail if it has others", \
+	 NODE(is_if_needed)},                                                                      \
 	{"no-start", NULL, "write /etc/edge, but do not start the daemons", NODE(is_no_start)}
 /* clang-format on */
 
@@ -415,7 +209,7 @@ const struct ectl_command ectl_mesh_commands[] = {
 		     NODE(is_ipv4)}},
 	 .options_bytes = sizeof(struct mesh_node_options),
 	 .check = check_node,
-	 .run = run_init,
+	 .run = mesh_init,
 	 .is_local = true},
 	{.noun = "mesh",
 	 .verb = "join",
@@ -434,7 +228,7 @@ const struct ectl_command ectl_mesh_commands[] = {
 		    ECTL_FORCE_REMOVAL},
 	 .options_bytes = sizeof(struct mesh_node_options),
 	 .check = check_node,
-	 .run = run_join,
+	 .run = mesh_join,
 	 .is_local = true},
 	{.noun = "mesh",
 	 .verb = "invite",

@@ -27,11 +27,17 @@ struct mesh_node_options {
 	uint64_t mtu;
 	uint64_t uses; /* init only */
 	bool is_ipv4;  /* init only */
-	bool is_no_start;
+	bool is_no_start, is_if_needed;
 };
 struct mesh_leave_options {
 	bool is_confirmed;
 };
+
+/* ---- mesh_start.c */
+int mesh_init(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit *ret_exit,
+	      struct err *e);
+int mesh_join(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit *ret_exit,
+	      struct err *e);
 
 /* ---- mesh_invite.c */
 int mesh_invite(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
@@ -67,6 +73,9 @@ struct mesh_setup { /* of a node that is to be */
  * the cluster key are final only for the first node. */
 int mesh_setup_begin(const struct mesh_node_options *o, const struct mesh_token *token,
 		     struct mesh_setup *ret_setup, struct err *e);
+/* Does MESH_CONF have what these options would write? -EEXIST names a difference. token is NULL for `mesh init`. */
+int mesh_setup_compare(const struct mesh_node_options *o, const struct mesh_token *token,
+		       struct err *e);
 /* Configuration and keys into /etc/edge: all of them, or none. */
 int mesh_setup_write(const struct mesh_setup *s, struct err *e);
 /* Creates a file that is either complete or absent. */
@@ -76,6 +85,10 @@ void mesh_hold_signals(sigset_t *ret_before);
 /* What was done: a line, or {text}. */
 void mesh_say(const struct ectl_line *l, const char *fmt, ...)
 	__attribute__((format(printf, 2, 3)));
+
+/* ---- mesh_compare.c */
+/* Compares MESH_CONF with the file that the options lead to. -EEXIST names the first difference. */
+int mesh_compare_conf(const struct mesh_node_options *o, const char *wanted_path, struct err *e);
 
 /* ---- mesh_share.c */
 int mesh_check_share_options(const struct mesh_node_options *o, struct err *e); /* on any machine */
@@ -92,6 +105,8 @@ void mesh_warn_of_resets(const char *action);
 /* ---- mesh_join.c */
 /* Reads the token from the argument, which it overwrites, or from stdin if the argument is "-". */
 int mesh_take_token(const char *argument, struct mesh_token *ret_token, struct err *e);
+/* -ETIME: the token has expired. Also looks up its DNS name. */
+int mesh_prepare_token(struct mesh_token *t, struct err *e);
 /* Gets the node's address and the cluster key through the token's tunnel. Gives up when a held signal is pending. */
 int mesh_ask(struct mesh_setup *s, struct err *e);
 /* Creates and deletes a WireGuard interface. */

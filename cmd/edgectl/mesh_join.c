@@ -60,20 +60,26 @@ static int resolve_inviter(struct mesh_token *t, struct err *e)
 
 int mesh_take_token(const char *argument, struct mesh_token *ret_token, struct err *e)
 {
-	uint64_t now_s = (uint64_t)time(NULL);
-	char span[24];
 	int rc = strcmp(argument, "-") ? mesh_token_read(argument, ret_token, e)
 				       : read_from_stdin(ret_token, e);
 
 	/* The argument is part of argv, which every user can read in /proc. */
 	memset((char *)(uintptr_t)argument, 'x', strlen(argument));
-	if (rc || ret_token->expires_s >= now_s)
-		return rc ? rc : resolve_inviter(ret_token, e);
+	return rc;
+}
+
+int mesh_prepare_token(struct mesh_token *t, struct err *e)
+{
+	uint64_t now_s = (uint64_t)time(NULL);
+	char span[24];
+
+	if (t->expires_s >= now_s)
+		return resolve_inviter(t, e);
 	return err_set(
 		e, -ETIME,
 		"the token expired %s ago, or this machine's clock is wrong: create a new one "
 		"with 'edgectl mesh invite' on a node",
-		duration_rounded_text((now_s - ret_token->expires_s) * 1000, span));
+		duration_rounded_text((now_s - t->expires_s) * 1000, span));
 }
 
 /* ---- the tunnel */

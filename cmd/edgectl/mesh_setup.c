@@ -399,6 +399,29 @@ int mesh_setup_begin(const struct mesh_node_options *o, const struct mesh_token 
 	return mesh_check_node(s, e) || try_conf(s, e) ? e->code : 0;
 }
 
+int mesh_setup_compare(const struct mesh_node_options *o, const struct mesh_token *token,
+		       struct err *e)
+{
+	struct mesh_setup s = {.options = &s.completed, .completed = *o, .token = token};
+	char conf[CONF_BYTES], conf_path[32];
+	int fd, rc;
+
+	if (o->replace)
+		s.completed.name = o->replace;
+	s.is_behind_nat = o->endpoint && !strcmp(o->endpoint, "none");
+	if (read_names(&s, e) ||
+	    (o->endpoint && !s.is_behind_nat && take_endpoint(&s, o->endpoint, e)) ||
+	    mesh_setup_reach(&s, e) || conf_text(&s, path[CLUSTER_KEY], conf, e))
+		return e->code;
+	fd = memory_file(conf, conf_path);
+	if (fd < 0)
+		return err_set(e, -ENOMEM,
+			       "cannot check the configuration: out of memory or files");
+	rc = mesh_compare_conf(o, conf_path, e);
+	close(fd);
+	return rc;
+}
+
 void mesh_say(const struct ectl_line *l, const char *fmt, ...)
 {
 	char text[ECTL_TEXT_MAX];

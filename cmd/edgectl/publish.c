@@ -377,7 +377,7 @@ const struct ectl_command ectl_publish_commands[] = {
 		  "take ports on which a sharing host listens, and change mappings that are in "
 		  "use",
 		  ECTL_COMMON(is_forced)},
-		 ECTL_MESSAGE, ECTL_GUARD),
+		 ECTL_IF_NEEDED, ECTL_MESSAGE, ECTL_GUARD),
 	 .options_bytes = sizeof(struct publish_options),
 	 .check = check_publish,
 	 .run = run_publish},

@@ -20,11 +20,14 @@ void ectl_print_json_line(const json_t *j)
 }
 
 static char change_id[ECTL_TEXT_MAX]; /* of the change that this command has made */
+enum ectl_effect ectl_effect;
 
 void ectl_print_json(json_t *j)
 {
 	if (change_id[0])
 		json_object_set_new(j, "change", ectl_need(ctl_text_json(change_id)));
+	if (ectl_effect)
+		json_object_set_new(j, "changed", json_boolean(ectl_effect == ECTL_CHANGED));
 	if (ectl_guard_result)
 		(void)json_object_set(j, "guard", ectl_guard_result); /* the exit code tells too */
 	if (!j || json_dumpf(j, stdout, JSON_INDENT(2) | json_flags())) {
@@ -82,6 +85,8 @@ int ectl_change(const struct ectl_line *l, struct ctl_client *c, const char *met
 		a.has &= ~refused_parameter(e);
 	if (!rc)
 		ectl_text(*ret_result, "change", change_id);
+	if (!rc && ectl_has(*ret_result, "changed") && ectl_effect != ECTL_CHANGED)
+		ectl_effect = ectl_bool(*ret_result, "changed") ? ECTL_CHANGED : ECTL_UNCHANGED;
 	if (!rc && ectl_has(*ret_result, "warning"))
 		ectl_error_line("edgectl: warning: %s", ectl_str(*ret_result, "warning"));
 	if (!rc && a.guard && ectl_has(*ret_result, "change"))

@@ -220,6 +220,11 @@ int mesh_token_read(const char *text, struct mesh_token *ret_token, struct err *
 	return rc;
 }
 
+bool mesh_token_names(const struct mesh_token *t, const struct ip_addr *addr)
+{
+	return ip_equal(&t->addr, addr);
+}
+
 /* ---- the datagrams */
 
 static struct cursor begin(uint8_t what, uint8_t *msg)

@@ -40,6 +40,9 @@ void mesh_token_finish(struct mesh_token *t);
 void mesh_token_write(const struct mesh_token *t, char ret_text[MESH_TOKEN_TEXT]);
 int mesh_token_read(const char *text, struct mesh_token *ret_token, struct err *e); /* -EINVAL */
 
+/* Does the token lead to the node with this mesh address? */
+bool mesh_token_names(const struct mesh_token *t, const struct ip_addr *addr);
+
 /* Clear datagrams. Second byte: what in a sealed message are flags 0, and 1 and 2 for the key ring. */
 #define MESH_QUESTION DP_INVITE_REQUEST
 #define MESH_ANSWER 4

@@ -71,6 +71,7 @@
 	X(force, NUMBER, 1)                                                                        \
 	X(confirm, NUMBER, 1)                                                                      \
 	X(confirmed, NUMBER, 1)                                                                    \
+	X(if_needed, NUMBER, 1)                                                                    \
 	X(items, VALUE, 0)
 
 /* clang-format off */
@@ -168,6 +169,8 @@ int ctl_args_backend(const struct ctl_args *a, struct model_backend *ret_backend
 #define CTL_RECORDED (CTL_BIT(author) | CTL_BIT(message))
 #define CTL_CHANGE                                                                                 \
 	(CTL_RECORDED | CTL_BIT(guard) | CTL_BIT(force) | CTL_BIT(confirm) | CTL_BIT(confirmed))
+/* Of a change that adds or removes one object. */
+#define CTL_SETUP (CTL_CHANGE | CTL_BIT(if_needed))
 /* The parameters of service.set other than policies. */
 #define CTL_SERVICE_LISTS                                                                          \
 	(CTL_BIT(vips) | CTL_BIT(ports) | CTL_BIT(add_ports) | CTL_BIT(rm_ports) | CTL_BIT(edges))

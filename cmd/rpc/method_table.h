@@ -26,21 +26,21 @@
 	X("node.list", READ, look, ctl_node_list, 0, 0)                                            \
 	X("service.add", WRITE, change, ctl_service_add,                                           \
 	  CTL_BIT(name) | CTL_BIT(vips) | CTL_BIT(ports),                                          \
-	  CTL_BIT(policy) | CTL_BIT(edges) | CTL_CHANGE)                                           \
+	  CTL_BIT(policy) | CTL_BIT(edges) | CTL_SETUP)                                            \
 	X("service.set", WRITE, change, ctl_service_set, CTL_BIT(name),                            \
 	  CTL_BIT(policy) | CTL_SERVICE_LISTS | CTL_BIT(verb) | CTL_CHANGE)                        \
 	X("service.list", READ, look, ctl_service_list, 0, 0)                                      \
 	X("service.show", READ, counted, ctl_service_show, CTL_BIT(name),                          \
 	  CTL_BIT(count) | CTL_BIT(seconds))                                                       \
-	X("service.rm", WRITE, change, ctl_service_rm, CTL_BIT(name), CTL_CHANGE)                  \
+	X("service.rm", WRITE, change, ctl_service_rm, CTL_BIT(name), CTL_SETUP)                   \
 	X("backend.add", WRITE, change, ctl_backend_add, CTL_BIT(service) | CTL_BIT(addr),         \
-	  CTL_ADD_SETTINGS | CTL_CHANGE)                                                           \
+	  CTL_ADD_SETTINGS | CTL_SETUP)                                                            \
 	X("publish.check", WRITE, change, ctl_publish_check,                                       \
 	  CTL_BIT(name) | CTL_BIT(vips) | CTL_BIT(ports) | CTL_BIT(addr),                          \
 	  CTL_BIT(policy) | CTL_BIT(edges) | CTL_BIT(verb) | CTL_PUBLISH_SETTINGS)                 \
 	X("publish", WRITE, change, ctl_publish,                                                   \
 	  CTL_BIT(name) | CTL_BIT(vips) | CTL_BIT(ports) | CTL_BIT(items),                         \
-	  CTL_BIT(policy) | CTL_BIT(edges) | CTL_BIT(verb) | CTL_CHANGE)                           \
+	  CTL_BIT(policy) | CTL_BIT(edges) | CTL_BIT(verb) | CTL_SETUP)                            \
 	X("apply", PREVIEW, async, ctl_apply, CTL_BIT(items),                                      \
 	  CTL_BIT(prune) | CTL_BIT(verb) | CTL_BIT(spec) | CTL_CHANGE)                             \
 	X("export", READ, look, ctl_export, 0, 0)                                                  \
@@ -54,7 +54,7 @@
 	  CTL_BIT(service) | CTL_BIT(count) | CTL_BIT(seconds))                                    \
 	X("backend.show", READ, counted, ctl_backend_show, CTL_BIT(spec),                          \
 	  CTL_BIT(count) | CTL_BIT(seconds))                                                       \
-	X("backend.rm", WRITE, change, ctl_backend_rm, CTL_BIT(spec), CTL_CHANGE)                  \
+	X("backend.rm", WRITE, change, ctl_backend_rm, CTL_BIT(spec), CTL_SETUP)                   \
 	X("backend.set", WRITE, change, ctl_backend_set, CTL_BIT(spec),                            \
 	  CTL_SET_SETTINGS | CTL_BIT(verb) | CTL_CHANGE)                                           \
 	X("backend.drain", WRITE, change, ctl_backend_drain, CTL_BIT(spec),                        \
@@ -81,10 +81,10 @@
 		  CTL_CHANGE)                                                                      \
 	X("region.undrain", WRITE, change, ctl_region_undrain, CTL_BIT(name), CTL_CHANGE)          \
 	X("filter.add", WRITE, change, ctl_filter_add, CTL_BIT(verb) | CTL_BIT(prefix),            \
-	  CTL_BIT(service) | CTL_BIT(reason) | CTL_BIT(owner) | CTL_BIT(lifetime) | CTL_CHANGE)    \
+	  CTL_BIT(service) | CTL_BIT(reason) | CTL_BIT(owner) | CTL_BIT(lifetime) | CTL_SETUP)     \
 	X("filter.list", READ, look, ctl_filter_list, 0, CTL_BIT(service))                         \
 	X("filter.rm", WRITE, change, ctl_filter_rm, CTL_BIT(prefix),                              \
-	  CTL_BIT(service) | CTL_BIT(owner) | CTL_BIT(node) | CTL_CHANGE)                          \
+	  CTL_BIT(service) | CTL_BIT(owner) | CTL_BIT(node) | CTL_SETUP)                           \
 	X("filter.flush", WRITE, change, ctl_filter_rm, CTL_BIT(owner),                            \
 	  CTL_BIT(service) | CTL_BIT(node) | CTL_CHANGE)                                           \
 	X("route.show", READ, look, ctl_route_show, CTL_BIT(service), 0)                           \

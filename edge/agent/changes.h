@@ -16,6 +16,7 @@ typedef void (*agent_cb)(int status, const char *text, void *arg);
 
 struct agent_receipt {
 	uint32_t change_id; /* 0: the history has no entry */
+	bool has_changed;
 	char warning[sizeof(struct err)];
 };
 
@@ -33,7 +34,8 @@ struct agent_request {
 	bool is_root;	     /* only root may direct the relay */
 	bool is_forced;	     /* overrides the policy protect */
 	bool may_move_ports; /* otherwise a command that moves a backend's port gets -EXDEV */
-	bool is_automatic;   /* no operator asks, so neither the history nor protect applies */
+	bool is_if_needed; /* a result that is already there is a success, and no object is replaced */
+	bool is_automatic; /* no operator asks, so neither the history nor protect applies */
 };
 
 /* ---- commands */

@@ -59,16 +59,6 @@ static void index_wanted(struct diff *f, size_t i)
 	}
 }
 
-/* "pid:N" is unchanged while N is still the same process. */
-static bool is_same(const struct model_declared *is, const struct model_declared *was)
-{
-	struct model_declared copy = *is;
-
-	if (is->kind == MODEL_KIND_BACKEND && watch_complete(copy.backend.watch, NULL))
-		return false;
-	return model_declared_same(&copy, was);
-}
-
 /* An operator's files, services.d and container labels each change only their own backends. Returns true if this one changes. */
 static bool compare_backend(struct diff *f, size_t i, struct own_backend *own, bool is_equal)
 {
@@ -101,7 +91,8 @@ static void compare(struct diff *f, size_t i)
 	const char *key = f->wanted[i].key;
 	struct model_declared is = f->p->want[i], was;
 	struct own_backend *own = agent_own_find(f->a, key);
-	bool is_equal = agent_object_find(f->a, is.kind, key, &was) && is_same(&is, &was);
+	bool is_equal =
+		agent_object_find(f->a, is.kind, key, &was) && agent_object_is_same(&is, &was);
 	struct agent_change_one *one;
 
 	if (own ? !compare_backend(f, i, own, is_equal) : is_equal)

@@ -48,7 +48,7 @@ void agent_backend_add(struct agent *a, const struct model_backend *b,
 	s = agent_service_find(a, b->service);
 	agent_backend_complete(a, &d.backend, s);
 	one = agent_change_put(&c, &d);
-	if (one->was)
+	if (one->was && !q->is_if_needed)
 		agent_changes_fault(&c, SIZE_MAX, -EEXIST, "backend %s already exists on this node",
 				    one->key);
 	snprintf(text, sizeof(text), "backend %.100s added%s%s", one->key,
@@ -131,7 +131,7 @@ void agent_backend_rm(struct agent *a, const char *spec, const struct agent_requ
 			"backend %.80s comes from container %s: stop or drain the container", n.key,
 			n.own->model.container.name);
 	if (e.code) {
-		agent_ops_refuse(q, e.code, "%s", e.text);
+		agent_ops_refuse(q, e.code == -ENOENT ? agent_ops_absent(q) : e.code, "%s", e.text);
 		return;
 	}
 	snprintf(text, sizeof(text), "backend %s removed", n.key);

@@ -41,6 +41,16 @@ struct model_declared *agent_object_find(const struct agent *a, uint8_t kind, co
 	return model_object_decode(kind, value, room);
 }
 
+/* "pid:N" is unchanged while N is still the same process. */
+bool agent_object_is_same(const struct model_declared *is, const struct model_declared *was)
+{
+	struct model_declared copy = *is;
+
+	if (is->kind == MODEL_KIND_BACKEND && watch_complete(copy.backend.watch, NULL))
+		return false;
+	return model_declared_same(&copy, was);
+}
+
 static struct model_declared *copy_of(const struct model_declared *d)
 {
 	struct model_declared *copy = d ? malloc(sizeof(*copy)) : NULL;

@@ -126,9 +126,25 @@ int agent_changes_check(struct agent_changes *c)
 	return c->fault.code;
 }
 
+static void refuse_replacement(struct agent_changes *c, const struct agent_change_one *one)
+{
+	char name[MODEL_DECLARED_NAME_MAX];
+	struct model_diff d;
+
+	model_diff_begin(&d, one->was, one->is);
+	if (model_diff_next(&d))
+		agent_changes_fault(c, one->want, -EEXIST,
+				    "%s already exists, but its %s is %.60s instead of %.60s",
+				    model_declared_name(one->was, name), d.name,
+				    history_value_text(d.was), history_value_text(d.is));
+}
+
 /* `apply` shows its warnings before it asks, and a file may describe regions that have not joined yet. A command is refused instead. */
 int agent_command_check(struct agent_changes *c)
 {
+	for (size_t i = 0; i < c->count && c->request->is_if_needed; i++)
+		if (c->one[i].was && c->one[i].is)
+			refuse_replacement(c, &c->one[i]);
 	if (c->fault_count || agent_changes_check(c))
 		return c->fault.code;
 	for (size_t i = 0; i < c->count && c->type == HISTORY_COMMAND; i++) {

@@ -383,8 +383,10 @@ int agent_changes_do(struct agent_changes *c, const char *text)
 		rblob_put(w->before);
 	}
 	free(x.write);
-	if (!err && q->receipt)
+	if (!err && q->receipt) {
+		q->receipt->has_changed = c->count || c->note_count || c->refers;
 		snprintf(q->receipt->warning, sizeof(q->receipt->warning), "%s", c->outage.text);
+	}
 	a->is_writing = false;
 	if (!err)
 		release_backends(c);
@@ -394,9 +396,15 @@ int agent_changes_do(struct agent_changes *c, const char *text)
 
 int agent_commit(struct agent_changes *c, const char *text)
 {
-	int err = agent_command_check(c);
+	const struct agent_change_one *one = c->request->is_if_needed && c->count ? c->one : NULL;
+	bool is_there = one && one->is && one->was && agent_object_is_same(one->is, one->was);
+	char name[MODEL_DECLARED_NAME_MAX];
+	int err = is_there ? 0 : agent_command_check(c);
 
-	if (err)
+	if (is_there)
+		agent_ops_refuse(c->request, 0, "%s: nothing to change",
+				 model_declared_name(one->is, name));
+	else if (err)
 		agent_ops_refuse(c->request, err, "%s", c->fault.text);
 	else
 		err = agent_changes_do(c, text);

@@ -210,6 +210,10 @@ void agent_filter_add(struct agent *a, const struct model_filter *f, const struc
 				 f->service);
 		return;
 	}
+	if (model_filter_is_lease(f) && q->is_if_needed) {
+		agent_ops_refuse(q, -EINVAL, "--if-needed cannot be used with --for or --owner");
+		return;
+	}
 	if (model_filter_is_lease(f)) {
 		old_edge = edge_without_leases(a);
 		err = agent_lease_begin(a, &m.lease);
@@ -321,6 +325,6 @@ void agent_filter_rm(struct agent *a, const struct agent_filter_choice *c,
 			"this node has lost its database and has not received its filters from the "
 			"other nodes yet; try again later");
 	else
-		agent_ops_refuse(q, c->owner ? 0 : -ENOENT, "%s", text);
+		agent_ops_refuse(q, c->owner ? 0 : agent_ops_absent(q), "%s", text);
 	free(chosen);
 }

@@ -105,6 +105,11 @@ void agent_ops_refuse(const struct agent_request *q, int err, const char *fmt, .
 		q->cb(err, text, q->arg);
 }
 
+int agent_ops_absent(const struct agent_request *q)
+{
+	return q->is_if_needed ? 0 : -ENOENT;
+}
+
 void agent_answer_add(char text[AGENT_ANSWER_MAX], const char *fmt, ...)
 {
 	size_t len = strlen(text);

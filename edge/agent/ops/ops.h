@@ -53,6 +53,8 @@ const char *agent_ops_del_error(int err);
 /* Answers without a change. */
 __attribute__((format(printf, 3, 4))) void agent_ops_refuse(const struct agent_request *q, int err,
 							    const char *fmt, ...);
+/* The status with which a removal answers if its object does not exist. */
+int agent_ops_absent(const struct agent_request *q);
 __attribute__((format(printf, 2, 3))) void agent_answer_add(char text[AGENT_ANSWER_MAX],
 							    const char *fmt, ...);
 /* Checks are made against what is known now, not against what the last computation saw. */
@@ -62,6 +64,7 @@ void agent_ops_refresh(struct agent *a);
 /* A shared object or a backend of this node. Returns `room`, or NULL. */
 struct model_declared *agent_object_find(const struct agent *a, uint8_t kind, const char *key,
 					 struct model_declared *room);
+bool agent_object_is_same(const struct model_declared *is, const struct model_declared *was);
 /* Copies `is`, or removes the object if that is NULL. The result is valid until the next call. A lack of memory becomes a fault. */
 struct agent_change_one *agent_change(struct agent_changes *c, uint8_t kind, const char *key,
 				      const struct model_declared *is);

@@ -33,7 +33,9 @@ void agent_service_add(struct agent *a, const struct model_service *s,
 
 	agent_host_ports_scan(a);
 	agent_ops_refresh(a);
-	if (agent_change_put(&c, &(struct model_declared){MODEL_KIND_SERVICE, .service = *s})->was)
+	if (agent_change_put(&c, &(struct model_declared){MODEL_KIND_SERVICE, .service = *s})
+		    ->was &&
+	    !q->is_if_needed)
 		agent_changes_fault(&c, SIZE_MAX, -EEXIST, "service %s already exists", s->name);
 	snprintf(text, sizeof(text), "service %s added", s->name);
 	agent_commit(&c, text);
@@ -97,8 +99,8 @@ void agent_service_rm(struct agent *a, const char *name, const struct agent_requ
 	agent_ops_refresh(a);
 	if (!agent_fact_find(a, NULL, MODEL_KIND_SERVICE, name) &&
 	    !agent_record_get(a, MODEL_KIND_SERVICE, name, &r)) {
-		agent_ops_refuse(q, -ENOENT, "there is no service %s; see edgectl service list",
-				 name);
+		agent_ops_refuse(q, agent_ops_absent(q),
+				 "there is no service %s; see edgectl service list", name);
 		return;
 	}
 	for (size_t i = 0; i < a->world->view.backend_count; i++)
