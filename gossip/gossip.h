@@ -79,9 +79,10 @@ enum gossip_input_kind {
 	GOSSIP_IN_SET_FORWARDER,
 	GOSSIP_IN_SET_REGION_GONE, /* key: its name */
 	GOSSIP_IN_SET_PATH,	   /* what: the path; buf: the member's id */
-	GOSSIP_IN_SET_UNSAVED
+	GOSSIP_IN_SET_UNSAVED,
+	GOSSIP_IN_SET_TENURE	   /* number: the tenure; buf: the node's id */
 };
-#define GOSSIP_IN_LAST GOSSIP_IN_SET_UNSAVED
+#define GOSSIP_IN_LAST GOSSIP_IN_SET_TENURE
 struct gossip_input {
 	enum gossip_input_kind kind;
 	uint64_t now_ms, number; /* number: via, error, record kind, generation, count of items */
@@ -172,6 +173,19 @@ struct gossip_path {
 bool gossip_core_set_path(struct gossip_core *c, uint64_t now_ms, const struct node_id *id,
 			  const struct gossip_path *path);
 
+/* How long the mesh keeps a node. Each node decides by itself, and sends no message about it. */
+enum gossip_tenure {
+	GOSSIP_PERMANENT,
+	GOSSIP_EPHEMERAL,
+	/* An ephemeral node that is down. Its records stay in force here, but neither they nor its member record count in a digest
+	 * or go to other nodes, and tombstones do not wait for it. So the nodes may forget it at different times. */
+	GOSSIP_DORMANT,
+	GOSSIP_FORGOTTEN, /* the member is deleted without an event, and its records are dropped */
+};
+/* This node itself can only be permanent or ephemeral. A writer that is no member can only be forgotten. */
+void gossip_core_set_tenure(struct gossip_core *c, uint64_t now_ms, const struct node_id *id,
+			    enum gossip_tenure tenure);
+
 /* Tell everyone that this node goes away on purpose. Drain packets afterwards, then stop. */
 void gossip_core_leave(struct gossip_core *c, uint64_t now_ms);
 
@@ -239,6 +253,7 @@ struct gossip_member {
 	uint64_t data_heard_ms; /* last data-path ping answered */
 	uint32_t rtt_us;	/* smoothed; 0 = not measured */
 	uint32_t incarnation;
+	enum gossip_tenure tenure;
 	bool is_self;
 	bool is_removed; /* a removal stands: none of its records counts */
 	bool is_behind;	 /* its digest, heard in the last 2 s, differs from ours for over 1 s */

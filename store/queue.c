@@ -119,7 +119,8 @@ static int op_run(struct stmts *x, const struct store_op *op)
 			r = stmt_put_record(x, &op->record);
 		break;
 	case OP_MEMBER:
-		r = stmt_put_member(x, &op->member);
+		r = op->has_write ? stmt_put_member(x, &op->member)
+				  : stmt_del_member(x, &op->member.id);
 		break;
 	case OP_ORIGIN:
 		r = op->has_write ? stmt_put_origin(x, &op->origin)
@@ -481,6 +482,18 @@ int store_write_member(struct store *s, const struct store_member *m, store_cb c
 		op->has_write = true;
 	}
 	return submit(s, op, cb, arg);
+}
+
+int store_delete_member(struct store *s, const struct node_id *id)
+{
+	struct store_op *op = op_new(OP_MEMBER);
+
+	if (op) {
+		memcpy(op->ident.owner, id->b, sizeof(op->ident.owner));
+		op->member.id = *id;
+		op->has_delete = true;
+	}
+	return submit(s, op, NULL, NULL);
 }
 
 int store_write_generation(struct store *s, uint64_t generation, store_cb cb, void *arg)

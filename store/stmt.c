@@ -27,6 +27,7 @@ static const char *const sql[STMT_COUNT] = {
 	[STMT_MEMBER_PUT] = "INSERT OR REPLACE INTO member (id, pub, name, region, ip, port, "
 			    "has_forwarder, state, generation) "
 			    "VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)",
+	[STMT_MEMBER_DEL] = "DELETE FROM member WHERE id = ?1",
 	[STMT_MEMBER_ALL] = "SELECT id, pub, name, region, ip, port, has_forwarder, state, "
 			    "generation FROM member "
 			    "ORDER BY id",
@@ -185,6 +186,12 @@ int stmt_put_member(struct stmts *x, const struct store_member *m)
 	sqlite3_bind_int(s, 8, m->state);
 	bind_u64(s, 9, m->generation);
 	return run(x, STMT_MEMBER_PUT);
+}
+
+int stmt_del_member(struct stmts *x, const struct node_id *id)
+{
+	bind_blob(x->s[STMT_MEMBER_DEL], 1, id->b, sizeof(id->b));
+	return run(x, STMT_MEMBER_DEL);
 }
 
 int stmt_put_origin(struct stmts *x, const struct store_origin *o)

@@ -21,6 +21,7 @@ enum stmt_name {
 	STMT_RECORD_DEL,
 	STMT_RECORD_ALL,
 	STMT_MEMBER_PUT,
+	STMT_MEMBER_DEL,
 	STMT_MEMBER_ALL,
 	STMT_ORIGIN_PUT,
 	STMT_ORIGIN_DEL,
@@ -49,6 +50,7 @@ int stmt_put_record(struct stmts *x, const struct record *r);
 int stmt_del_record(struct stmts *x, const struct record *identity);
 int stmt_put_member(struct stmts *x, const struct store_member *m);
 int stmt_put_origin(struct stmts *x, const struct store_origin *o);
+int stmt_del_member(struct stmts *x, const struct node_id *id);
 int stmt_del_origin(struct stmts *x, const struct node_id *id);
 int stmt_put_setting(struct stmts *x, const char *name, uint64_t value);
 int stmt_raise_setting(struct stmts *x, const char *name, uint64_t value); /* never lowers */

@@ -91,6 +91,7 @@ int store_write_member(struct store *s, const struct store_member *m, store_cb c
 /* Later calls for one writer replace the one that waits; in one transaction with the records queued before, unless more
  * wait than fit one. Deleting takes whatever is there. */
 int store_write_origin(struct store *s, const struct store_origin *o);
+int store_delete_member(struct store *s, const struct node_id *id);
 int store_delete_origin(struct store *s, const struct node_id *id);
 /* Generation, off the loop: for GOSSIP_EV_GENERATION while running. Never lowers. */
 int store_write_generation(struct store *s, uint64_t generation, store_cb cb, void *arg);

@@ -404,6 +404,7 @@ const struct key conf_keys[] = {
 	{"node", "control", 0, parse_path, AT(control), .want = WANT_PATH, .def = "/run/edge/edged.sock"},
 	{"node", "group", 0, parse_text, AT(group), .max = 32, .want = "a group name", .def = "edge"},
 	{"node", "read_group", 0, parse_text, AT(read_group), .max = 32, .want = "a group name"},
+	{"node", "ephemeral", 0, parse_seconds, AT(ephemeral_s), .max = MODEL_EPHEMERAL_S_MAX, .want = "a duration from 1s to 1d"},
 	{"mesh", "device", KEY_REQUIRED, parse_text, AT(mesh_device), .max = 16,
 	 .want = "an interface name of at most 15 bytes"},
 	{"mesh", "address", LIST(mesh_addr, mesh_addr_count) | KEY_REQUIRED, .parse = parse_address,

@@ -5,7 +5,7 @@
  * Unknown sections and keys, doubled keys and values, and missing required keys are faults. Keys marked * may repeat, one
  * value a line. cmd/files/reader.h says what a line may look like, man edge.conf says more.
  *
- * [node]       name, region, state_dir (/var/lib/edge), control (/run/edge/edged.sock), group (edge), read_group
+ * [node]       name, region, state_dir (/var/lib/edge), control (/run/edge/edged.sock), group (edge), read_group, ephemeral (duration)
  * [mesh]       device, site_device, address *, port (7946), cluster, key_file, seed * (ADDR:PORT), transport (wireguard | fabric), wireguard (manual | managed),
  *              endpoint (ADDR:PORT | none) and wireguard_pub (base64): this node's, for managed; wireguard_key (its private key's file: edgefwd makes
  *              the device), peer * (KEY ADDR:PORT MESH-ADDRESS: set on it), mtu;
@@ -38,7 +38,8 @@
 struct conf {
 	char name[MODEL_NAME_MAX], region[MODEL_NAME_MAX];
 	char state_dir[CONF_TEXT_MAX], control[CONF_TEXT_MAX], group[32];
-	char read_group[32]; /* "": none */
+	char read_group[32];  /* "": none */
+	uint32_t ephemeral_s; /* 0: the node is permanent */
 	char mesh_device[16];
 	struct ip_addr mesh_addr[2];
 	size_t mesh_addr_count;

@@ -3,7 +3,8 @@
  *
  * mesh.invite  {token: for root and edged's own user alone, uses, seconds, options: those of `mesh join` that replace `node`}.
  *              spec is the new machine's endpoint, and addr the address of its name.
- * mesh.tokens  {tokens: [{id, uses: left, left_s}]}
+ *              With `lifetime`, it is a fleet token. The result also has the keys of an entry of mesh.tokens.
+ * mesh.tokens  {tokens: [{id, uses: left, left_s, is_fleet, issuer, inviters, live_inviters}]}
  * mesh.key     {switch_ms: until the device is to have it, tokens: of this node, void by it}. Asked again with the same key it tells
  *              how things stand; with verb "used" the device has it.
  */
@@ -105,6 +106,44 @@ int ctl_mesh_endpoint(const struct ctl_look *l, const struct ctl_args *a, struct
 	return 0;
 }
 
+static void put_token(const struct invite_look *t, struct ctl_out *o)
+{
+	ctl_key_text(o, "id", t->id);
+	ctl_key_uint_or_nil(o, "uses", !t->inviters, t->left);
+	ctl_key_uint(o, "left_s", t->left_s);
+	ctl_key_bool(o, "is_fleet", t->inviters);
+	ctl_key_text(o, "issuer", t->issuer);
+	ctl_key_uint(o, "inviters", t->inviters ?: 1);
+	ctl_key_uint(o, "live_inviters", t->inviters ? t->live_inviters : 1);
+}
+
+static int invite(const struct ctl_look *l, const struct invite_request *q, struct ctl_out *o,
+		  struct err *e)
+{
+	char token[MESH_TOKEN_TEXT];
+	struct invite_look look;
+
+	if (no_invites(l, e) || invites_add(l->cfg->invites, q, token, &look, e))
+		return e->code;
+	ctl_key_text(o, "token", token);
+	ctl_key_uint(o, "seconds", q->seconds);
+	put_token(&look, o);
+	explicit_bzero(token, sizeof(token));
+	return 0;
+}
+
+static int invite_fleet(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
+			struct err *e)
+{
+	if (a->has & (CTL_BIT(count) | CTL_BIT(seconds) | CTL_BIT(node) | CTL_BIT(spec)))
+		return err_set(e, -EINVAL,
+			       "--fleet cannot be used with --uses, --replace or --endpoint");
+	if (a->lifetime > FLEET_TOKEN_S_MAX)
+		return err_set(e, -EINVAL, "--for: got %llu days, expected at most 366",
+			       (unsigned long long)(a->lifetime + 86399) / 86400);
+	return invite(l, &(struct invite_request){.seconds = a->lifetime}, o, e);
+}
+
 int ctl_mesh_invite(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
 		    struct err *e)
 {
@@ -113,11 +152,12 @@ int ctl_mesh_invite(const struct ctl_look *l, const struct ctl_args *a, struct c
 	const struct route_node *old = a->node[0] ? find_node(l, a->node, e) : NULL;
 	bool is_forced = !strcmp(a->verb, "force");
 	struct endpoint callee = {0};
-	char token[MESH_TOKEN_TEXT];
 
 	if (l->uid != 0 && l->uid != geteuid())
 		return err_set(e, -EPERM,
 			       "only root can create a join token: run the command with sudo");
+	if (a->lifetime)
+		return invite_fleet(l, a, o, e);
 	if (uses < 1 || uses > INVITE_USES_MAX)
 		return err_set(e, -EINVAL, "--uses: got %llu, expected 1 to %d",
 			       (unsigned long long)uses, INVITE_USES_MAX);
@@ -136,15 +176,10 @@ int ctl_mesh_invite(const struct ctl_look *l, const struct ctl_args *a, struct c
 	if (uses > 1 && (old || callee.port))
 		return err_set(e, -EINVAL,
 			       "--uses: a token with --replace or --endpoint is for one machine");
-	if (no_invites(l, e) ||
-	    invites_add(l->cfg->invites, (uint32_t)uses, seconds, &callee, token, e))
+	if (invite(l, &(struct invite_request){(uint32_t)uses, seconds, callee}, o, e))
 		return e->code;
-	ctl_key_text(o, "token", token);
-	ctl_key_uint(o, "uses", uses);
-	ctl_key_uint(o, "seconds", seconds);
 	if (old)
 		put_replace_options(&old->node, is_forced, o);
-	explicit_bzero(token, sizeof(token));
 	return 0;
 }
 
@@ -158,10 +193,10 @@ int ctl_mesh_tokens(const struct ctl_look *l, const struct ctl_args *a, struct c
 		return e->code;
 	ctl_key_array(o, "tokens");
 	for (size_t i = 0; invites_at(l->cfg->invites, i, &look); i++) {
+		if (look.inviters && !look.left_s)
+			continue;
 		ctl_map(o);
-		ctl_key_text(o, "id", look.id);
-		ctl_key_uint(o, "uses", look.left);
-		ctl_key_uint(o, "left_s", look.left_s);
+		put_token(&look, o);
 		ctl_end(o);
 	}
 	ctl_end(o);
@@ -171,11 +206,18 @@ int ctl_mesh_tokens(const struct ctl_look *l, const struct ctl_args *a, struct c
 int ctl_mesh_revoke(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
 		    struct err *e)
 {
-	char text[80];
+	struct invite_look t;
+	char text[200];
+	int len;
 
-	if (no_invites(l, e) || invites_rm(l->cfg->invites, a->name, e))
+	if (no_invites(l, e) || invites_rm(l->cfg->invites, a->name, &t, e))
 		return e->code;
-	snprintf(text, sizeof(text), "token %.40s is revoked", a->name);
+	len = snprintf(text, sizeof(text), "token %s is revoked", t.id);
+	if (t.live_inviters < t.inviters)
+		snprintf(
+			text + len, sizeof(text) - (size_t)len,
+			"; %zu of its %zu nodes did not hear this, and may accept it until they do",
+			t.inviters - t.live_inviters, t.inviters);
 	ctl_key_text(o, "text", text);
 	return 0;
 }

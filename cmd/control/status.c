@@ -53,6 +53,7 @@ static void put_node(const struct ctl_look *l, const struct gossip_member *m, bo
 	ctl_key_bool(o, "is_site_only", !is_summary && agent_is_site_only(l->cfg->agent, ip.b));
 	ctl_key_bool(o, "is_summary", is_summary);
 	ctl_key_bool(o, "is_removed", m->is_removed);
+	ctl_key_bool(o, "is_ephemeral", n && n->node.ephemeral_s);
 	ctl_key_bool(o, "is_edge", n && n->node.is_edge);
 	ctl_key_bool(o, "is_worker", n && n->node.is_worker);
 	ctl_put_drained(n, o);

@@ -33,6 +33,13 @@ static void on_send(void *arg, const struct gossip_addr *to, const uint8_t *buf,
 		gossip_loop_send_clear(k->loop, to, buf, len);
 }
 
+static bool is_invited(void *arg, const struct gossip_addr *from)
+{
+	const struct keys *k = arg;
+
+	return k->cfg.is_invited_cb(from, k->cfg.arg);
+}
+
 int keys_open(uv_loop_t *uv, const struct keys_config *cfg, struct keys **ret_keys, struct err *e)
 {
 	struct keys *k = calloc(1, sizeof(*k));
@@ -44,6 +51,7 @@ int keys_open(uv_loop_t *uv, const struct keys_config *cfg, struct keys **ret_ke
 				      .seed_count = cfg->seed_count,
 				      .writers_sum = cfg->writers_sum,
 				      .send = on_send,
+				      .is_invited = is_invited,
 				      .say = on_say};
 	int r;
 

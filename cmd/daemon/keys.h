@@ -24,6 +24,8 @@ struct keys_config {
 	struct gossip_core *core;
 	/* False: not yet, it is called again soon. */
 	bool (*ready_cb)(void *arg);
+	bool (*is_invited_cb)(const struct gossip_addr *from,
+			      void *arg); /* as keyring_config has it */
 	void *arg;
 };
 

@@ -105,13 +105,14 @@ static void open_box(struct daemon *d)
 }
 
 /* Kinds of shared records that not everybody may write: removal, service, override, filter, key ring, countdown, weight,
- * lease, clock, sweep. */
+ * lease, clock, sweep, fleet token. */
 #define GUARDED_KINDS                                                                              \
 	(1ull << (RECORD_KIND_REMOVAL - 64) | 1ull << (MODEL_KIND_SERVICE - 64) |                  \
 	 1ull << (MODEL_KIND_OVERRIDE - 64) | 1ull << (MODEL_KIND_FILTER - 64) |                   \
 	 1ull << (KEYRING_KIND - 64) | 1ull << (MODEL_KIND_COUNTDOWN - 64) |                       \
 	 1ull << (MODEL_KIND_WEIGHT - 64) | 1ull << (MODEL_KIND_LEASE - 64) |                      \
-	 1ull << (MODEL_KIND_CLOCK - 64) | 1ull << (RECORD_KIND_SWEEP - 64))
+	 1ull << (MODEL_KIND_CLOCK - 64) | 1ull << (RECORD_KIND_SWEEP - 64) |                      \
+	 1ull << (MODEL_KIND_FLEET_TOKEN - 64))
 
 static void guard(struct daemon *d, struct gossip_config *g)
 {
@@ -168,7 +169,7 @@ static void copy_shares(const struct conf *c, struct model_node *self)
 	self->knows_blocks = true;
 	self->knows_load = true;
 	self->knows_refining = true;
-	self->capabilities = MODEL_KNOWS_HISTORY;
+	self->capabilities = MODEL_KNOWS_HISTORY | MODEL_KNOWS_FLEET;
 	for (size_t i = 0; i < c->share_count; i++) {
 		self->share.addr[self->share.addr_count++] = c->share[i];
 		self->share.wg_port = c->mesh_fabric ? 0 : c->wg_endpoint_port;
@@ -258,6 +259,7 @@ static int open_agent(struct daemon *d, struct err *e)
 	a.self.mesh_addr = c->mesh_addr[0];
 	if (c->mesh_addr_count > 1)
 		a.self.mesh_addr2 = c->mesh_addr[1];
+	a.self.ephemeral_s = c->ephemeral_s;
 	a.self.is_edge = c->public_count > 0;
 	a.self.has_segment = c->segment[0];
 	memcpy(a.segment.name, c->segment, sizeof(a.segment.name));
@@ -286,6 +288,7 @@ static void on_event(const struct gossip_event *ev, void *arg)
 	struct daemon *d = arg;
 
 	keys_event(d->keys, ev);
+	invites_event(d->invites, ev);
 	agent_event(ev, d->agent);
 }
 
@@ -357,6 +360,13 @@ static bool on_keys(void *arg)
 	return true;
 }
 
+static bool is_invited(const struct gossip_addr *from, void *arg)
+{
+	const struct daemon *d = arg;
+
+	return invites_is_joining(d->invites, from);
+}
+
 static int open_keys(struct daemon *d, struct err *e)
 {
 	struct keys_config k = {.state_dir = d->conf.state_dir,
@@ -368,6 +378,7 @@ static int open_keys(struct daemon *d, struct err *e)
 				.seal = d->seal,
 				.core = d->core,
 				.ready_cb = on_keys,
+				.is_invited_cb = is_invited,
 				.arg = d};
 
 	return keys_open(&d->uv, &k, &d->keys, e);

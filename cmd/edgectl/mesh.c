@@ -105,6 +105,8 @@ static int check_node(struct ectl_line *l, struct err *e)
 		return e->code;
 	if (o->replace && (o->name || o->is_no_start))
 		return err_set(e, -EINVAL, "--replace cannot be used with --name or --no-start");
+	if (o->ephemeral_s && o->replace)
+		return err_set(e, -EINVAL, "--ephemeral cannot be used with --replace");
 	if (o->mtu && o->mtu < MESH_MTU_MIN)
 		return err_set(e, -EINVAL, "--mtu: got %u, expected %u to %u", (unsigned int)o->mtu,
 			       MESH_MTU_MIN, MESH_MTU_MAX);
@@ -131,7 +133,8 @@ static int check_node(struct ectl_line *l, struct err *e)
 
 static void show_tokens(const msgpack_object *r)
 {
-	static const char *const heads[] = {"ID", ">USES LEFT", "EXPIRES IN", NULL};
+	static const char *const heads[] = {"ID", ">USES LEFT", "EXPIRES IN", "ADMITS THROUGH",
+					    NULL};
 	struct ectl_table *t = ectl_table_new(heads);
 	char span[24];
 
@@ -139,8 +142,17 @@ static void show_tokens(const msgpack_object *r)
 		const msgpack_object *k = ectl_at(r, "tokens", i);
 
 		ectl_cell(t, "%s", ectl_str(k, "id"));
-		ectl_cell(t, "%llu", ectl_uint(k, "uses"));
+		if (ectl_bool(k, "is_fleet"))
+			ectl_cell(t, "any");
+		else
+			ectl_cell(t, "%llu", ectl_uint(k, "uses"));
 		ectl_cell(t, "%s", duration_rounded_text(ectl_uint(k, "left_s") * 1000, span));
+		if (ectl_bool(k, "is_fleet"))
+			ectl_cell(t, "%llu of %llu nodes (fleet token from %s)",
+				  ectl_uint(k, "live_inviters"), ectl_uint(k, "inviters"),
+				  ectl_str(k, "issuer"));
+		else
+			ectl_cell(t, "this node");
 	}
 	ectl_table_print(t, "");
 }
@@ -225,6 +237,11 @@ const struct ectl_command ectl_mesh_commands[] = {
 		    {"replace", "NODE",
 		     "take the name and the backends of a node that is down, and remove it",
 		     NODE(replace)},
+		    {"ephemeral", "DURATION",
+		     "let the mesh forget this node when it has been down for this time (default: "
+		     "2m)",
+		     NODE(ephemeral_s), .unit = ECTL_SECONDS, .max = MODEL_EPHEMERAL_S_MAX,
+		     .implied = "2m"},
 		    ECTL_FORCE_REMOVAL},
 	 .options_bytes = sizeof(struct mesh_node_options),
 	 .check = check_node,
@@ -233,10 +250,11 @@ const struct ectl_command ectl_mesh_commands[] = {
 	{.noun = "mesh",
 	 .verb = "invite",
 	 .method = "mesh.invite",
-	 .help = "Create a token that lets machines join through this node.",
+	 .help = "Create a token that lets machines join the mesh.",
 	 .details = "Keep the token secret: anyone who has it can obtain the cluster key. Requires "
 		    "root.",
-	 .example = "edgectl mesh invite --uses 3 --for 30m",
+	 .example = "edgectl mesh invite --uses 3 --for 30m\n"
+		    "edgectl mesh invite --fleet",
 	 .option = {{"uses", "N", "number of machines that may join (default: 1)",
 		     ECTL_PARAM(count)},
 		    {"replace", "NODE",
@@ -245,11 +263,25 @@ const struct ectl_command ectl_mesh_commands[] = {
 		    {"endpoint", "HOST[:PORT]",
 		     "address or DNS name of the new machine, if this node is behind NAT",
 		     ECTL_PARAM(spec)},
-		    {"for", "DURATION", "time until the token expires (default: 1h)",
-		     ECTL_PARAM(seconds), .unit = ECTL_SECONDS},
+		    {"fleet", NULL,
+		     "create a token for a launch template: it admits any number of machines, "
+		     "through up to 8 nodes",
+		     ECTL_OWN(struct mesh_invite_options, is_fleet)},
+		    {"for", "DURATION",
+		     "time until the token expires (default: 1h, or 365d with --fleet)",
+		     ECTL_OWN(struct mesh_invite_options, seconds), .unit = ECTL_SECONDS,
+		     .max = FLEET_TOKEN_S_MAX},
 		    ECTL_FORCE_REMOVAL},
-	 .check = ectl_pass_force,
+	 .options_bytes = sizeof(struct mesh_invite_options),
+	 .check = mesh_check_invite,
 	 .run = mesh_invite},
+	{.noun = "mesh",
+	 .verb = "return",
+	 .help = "Ask the mesh to take this ephemeral node back after it was forgotten.",
+	 .details = "edgefwd runs this command by itself while the node is cut off. Requires root.",
+	 .example = "edgectl mesh return",
+	 .run = mesh_return,
+	 .is_local = true},
 	{.noun = "mesh",
 	 .verb = "replace",
 	 .method = "node.replace",
@@ -270,7 +302,7 @@ const struct ectl_command ectl_mesh_commands[] = {
 	{.noun = "mesh",
 	 .verb = "tokens",
 	 .method = "mesh.tokens",
-	 .help = "List this node's tokens that are still valid.",
+	 .help = "List this node's valid tokens, and the fleet tokens of the mesh.",
 	 .example = "edgectl mesh tokens",
 	 .show = show_tokens},
 	{.noun = "mesh",

@@ -13,6 +13,7 @@
 #define MESH_PORT 7946
 #define MESH_DIR "/etc/edge"
 #define MESH_CONF MESH_DIR "/edge.conf"
+#define MESH_TOKEN_FILE MESH_DIR "/join.token" /* with which an ephemeral node returns */
 #define MESH_STATE_DIR "/var/lib/edge"
 #define MESH_USER "edge" /* edged's user, and its group */
 #define MESH_JOIN_COMMAND "edgectl mesh join "
@@ -25,9 +26,14 @@ struct mesh_node_options {
 	const char *token, *replace; /* join only */
 	struct ectl_texts public_if, vip_prefix, share, uplink, bridge, containers;
 	uint64_t mtu;
-	uint64_t uses; /* init only */
-	bool is_ipv4;  /* init only */
+	uint64_t ephemeral_s; /* join only */
+	uint64_t uses;	      /* init only */
+	bool is_ipv4;	      /* init only */
 	bool is_no_start, is_if_needed;
+};
+struct mesh_invite_options {
+	uint64_t seconds;
+	bool is_fleet;
 };
 struct mesh_leave_options {
 	bool is_confirmed;
@@ -39,7 +45,12 @@ int mesh_init(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit
 int mesh_join(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit *ret_exit,
 	      struct err *e);
 
+/* ---- mesh_return.c */
+int mesh_return(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit *ret_exit,
+		struct err *e);
+
 /* ---- mesh_invite.c */
+int mesh_check_invite(struct ectl_line *l, struct err *e);
 int mesh_invite(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		struct err *e);
 int mesh_print_invitation(const struct ectl_line *l, struct ctl_client *c, const struct ctl_args *a,
@@ -54,6 +65,7 @@ int mesh_leave(const struct ectl_line *l, struct ctl_client *none, enum ectl_exi
 	       struct err *e);
 
 /* ---- mesh_setup.c */
+#define MESH_CANDIDATES_MAX 32
 struct mesh_setup { /* of a node that is to be */
 	char name[MODEL_NAME_MAX], region[MODEL_NAME_MAX], cluster[MODEL_NAME_MAX];
 	char uplink[32]; /* where its default route leads; "" = none */
@@ -68,6 +80,10 @@ struct mesh_setup { /* of a node that is to be */
 	uint8_t secret[MESH_KEY_BYTES], pub[MESH_KEY_BYTES], cluster_key[MESH_KEY_BYTES];
 	const struct mesh_node_options *options;
 	const struct mesh_token *token; /* NULL: it is the first */
+	/* The token's inviters, once for each of their addresses. After mesh_ask(), the first one has admitted the node. */
+	struct mesh_inviter inviter[MESH_CANDIDATES_MAX];
+	size_t inviter_count;
+	bool is_returning; /* the node runs, and `addr` is its address */
 };
 /* Collects the node's settings and runs all local checks; it writes nothing. token is NULL for the first node. The address and
  * the cluster key are final only for the first node. */
@@ -78,6 +94,10 @@ int mesh_setup_compare(const struct mesh_node_options *o, const struct mesh_toke
 		       struct err *e);
 /* Configuration and keys into /etc/edge: all of them, or none. */
 int mesh_setup_write(const struct mesh_setup *s, struct err *e);
+/* Lets the ephemeral node return with this token from now on. Returns 1 if it had another token, 0, or a negative errno. */
+int mesh_keep_token(const struct mesh_token *t, struct err *e);
+/* Lets only one command set the machine up, until the process exits. */
+int mesh_lock_setup(struct err *e);
 /* Creates a file that is either complete or absent. */
 int mesh_write_file(const char *name, mode_t mode, const char *text, struct err *e);
 /* Blocks SIGINT, SIGHUP and SIGTERM. ret_before may be NULL. */
@@ -105,8 +125,8 @@ void mesh_warn_of_resets(const char *action);
 /* ---- mesh_join.c */
 /* Reads the token from the argument, which it overwrites, or from stdin if the argument is "-". */
 int mesh_take_token(const char *argument, struct mesh_token *ret_token, struct err *e);
-/* -ETIME: the token has expired. Also looks up its DNS name. */
-int mesh_prepare_token(struct mesh_token *t, struct err *e);
+/* Fills s->inviter from the token. -ETIME: the token has expired. */
+int mesh_list_inviters(struct mesh_setup *s, struct err *e);
 /* Gets the node's address and the cluster key through the token's tunnel. Gives up when a held signal is pending. */
 int mesh_ask(struct mesh_setup *s, struct err *e);
 /* Creates and deletes a WireGuard interface. */

@@ -48,6 +48,7 @@ int mesh_compare_conf(const struct mesh_node_options *o, const char *wanted_path
 	} compared[] = {
 		{"node.name", "--name", false},
 		{"node.region", "--region", false},
+		{"node.ephemeral", "--ephemeral", false},
 		{"mesh.cluster", o->token ? "the token" : "--cluster", false},
 		{"mesh.endpoint", "--endpoint", !o->endpoint},
 		{"mesh.mtu", "--mtu", !o->mtu},

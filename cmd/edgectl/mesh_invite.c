@@ -2,6 +2,7 @@
 /* Creates a token and prints the command that joins another machine with it. */
 #include "cmd/edgectl/mesh.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +12,7 @@
 #include "edge/os/resolve.h"
 #include "edge/base/duration.h"
 
+#define FLEET_S (UINT64_C(365) * 86400) /* the default lifetime of a fleet token */
 #define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/"
 
 /* The line is pasted into a shell, which must not expand a pattern. */
@@ -57,11 +59,28 @@ static bool write_edge_options(FILE *f, const char *socket)
 	return c.public_count > 0;
 }
 
+static void explain_fleet(const msgpack_object *r)
+{
+	unsigned long long count = ectl_uint(r, "inviters");
+	char span[24];
+
+	fprintf(stderr,
+		"Put this command into the launch template, with the machines' region.\n"
+		"The token admits any number of machines through %llu node%s, and expires in %s. "
+		"'edgectl mesh revoke %s' ends it.\n",
+		count, ectl_plural(count),
+		duration_rounded_text(ectl_uint(r, "seconds") * 1000, span), ectl_str(r, "id"));
+}
+
 static void explain(const msgpack_object *r, bool is_edge)
 {
 	uint64_t uses = ectl_uint(r, "uses");
 	char span[24];
 
+	if (ectl_bool(r, "is_fleet")) {
+		explain_fleet(r);
+		return;
+	}
 	if (ectl_bool(r, "has_setup"))
 		fputs("Run this command as root on the new machine.\n", stderr);
 	else if (ectl_has(r, "options"))
@@ -85,7 +104,7 @@ static void explain(const msgpack_object *r, bool is_edge)
 int mesh_print_invitation(const struct ectl_line *l, struct ctl_client *c, const struct ctl_args *a,
 			  struct err *e)
 {
-	char token[ECTL_TEXT_MAX], *command = NULL;
+	char options[ECTL_TEXT_MAX], *command = NULL;
 	const msgpack_object *result;
 	size_t len = 0;
 	bool is_edge;
@@ -95,9 +114,10 @@ int mesh_print_invitation(const struct ectl_line *l, struct ctl_client *c, const
 	if (rc)
 		return rc;
 	f = ectl_need(open_memstream(&command, &len));
-	fprintf(f, MESH_JOIN_COMMAND "%s ", ectl_text(result, "token", token));
-	fputs(a->node[0] ? ectl_text(result, "options", token) : "--region REGION", f);
-	is_edge = !a->node[0] && write_edge_options(f, l->socket);
+	fprintf(f, MESH_JOIN_COMMAND "%s ", ectl_str(result, "token"));
+	fputs(a->node[0] ? ectl_text(result, "options", options) : "--region REGION", f);
+	fputs(a->lifetime ? " --ephemeral --if-needed" : "", f);
+	is_edge = !a->node[0] && !a->lifetime && write_edge_options(f, l->socket);
 	ectl_need(fclose(f) ? NULL : command);
 	if (l->is_json) {
 		json_t *all = ectl_need(ctl_to_json(result));
@@ -109,20 +129,46 @@ int mesh_print_invitation(const struct ectl_line *l, struct ctl_client *c, const
 		fflush(stdout); /* before the explanation, also in a pipe */
 		explain(result, is_edge);
 	}
-	explicit_bzero(token, sizeof(token));
+	if (a->lifetime && ectl_uint(result, "inviters") == 1)
+		ectl_error_line(
+			"edgectl: warning: the token stops working if its only node is lost: "
+			"create it after more permanent nodes have joined");
 	explicit_bzero(command, len);
 	free(command);
 	return 0;
 }
 
+int mesh_check_invite(struct ectl_line *l, struct err *e)
+{
+	const struct mesh_invite_options *o = l->options;
+	char span[24];
+
+	if (!o->is_fleet && o->seconds > ctl_arg_max(CTL_A_seconds))
+		return err_set(e, -EINVAL,
+			       "--for: got %s, expected at most 1d, or 366d with --fleet",
+			       duration_rounded_text(o->seconds * 1000, span));
+	if (o->is_fleet && (l->args.has & (CTL_BIT(count) | CTL_BIT(node) | CTL_BIT(spec))))
+		return err_set(e, -EINVAL,
+			       "--fleet cannot be used with --uses, --replace or --endpoint");
+	return ectl_pass_force(l, e);
+}
+
 int mesh_invite(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		struct err *e)
 {
+	const struct mesh_invite_options *o = l->options;
 	struct ctl_args a = l->args;
 	struct ip_addr found[2];
 	struct endpoint p;
 
 	(void)ret_exit;
+	if (o->is_fleet) {
+		a.lifetime = o->seconds ?: FLEET_S;
+		a.has |= CTL_BIT(lifetime);
+	} else if (o->seconds) {
+		a.seconds = o->seconds;
+		a.has |= CTL_BIT(seconds);
+	}
 	if (!endpoint_parse(a.spec, MESH_WG_PORT, &p) && p.name[0]) {
 		if (resolve_name(p.name, found, e))
 			return CTL_REFUSED;

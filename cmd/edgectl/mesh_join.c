@@ -11,19 +11,21 @@
 
 #include "cmd/edgectl/mesh.h"
 #include "cmd/rpc/wire.h"
+#include "edge/forwarder/host/host.h"
 #include "edge/forwarder/wireguard/mesh_device.h"
 #include "edge/os/resolve.h"
 #include "edge/os/run.h"
 #include "edge/os/udp_connect.h"
 #include "gossip/crypto/seal.h"
 #include "edge/base/duration.h"
+#include "edge/base/underlay.h"
 
-#define DEVICE "edge-join"
+#define DEVICE UNDERLAY_JOIN_DEVICE
 #define ASK_MS 500
 #define ASK_TRIES 40
 #define CALLED_TRIES 120 /* the inviting node may pause its handshakes for half a minute */
-#define HANDSHAKE_TRIES                                                                            \
-	6 /* a new handshake follows after this many tries, or up to twice as many */
+#define TURN_TRIES 6	 /* a new handshake follows after this many tries, or up to twice as many */
+#define FLEET_TURN_TRIES 2
 #define NODE_KEY MESH_STATE_DIR "/node.key"
 
 /* ---- the token */
@@ -47,17 +49,6 @@ static int read_from_stdin(struct mesh_token *ret_token, struct err *e)
 	return rc;
 }
 
-/* The name may have moved since the token was created, and edged will depend on it. */
-static int resolve_inviter(struct mesh_token *t, struct err *e)
-{
-	struct ip_addr found[2] = {t->endpoint};
-	int rc = t->endpoint_name[0] && !t->is_reverse ? resolve_name(t->endpoint_name, found, e)
-						       : 0;
-
-	t->endpoint = found[0];
-	return rc;
-}
-
 int mesh_take_token(const char *argument, struct mesh_token *ret_token, struct err *e)
 {
 	int rc = strcmp(argument, "-") ? mesh_token_read(argument, ret_token, e)
@@ -68,18 +59,49 @@ int mesh_take_token(const char *argument, struct mesh_token *ret_token, struct e
 	return rc;
 }
 
-int mesh_prepare_token(struct mesh_token *t, struct err *e)
+/* A DNS name may have moved since the token was created, and edged will depend on it. */
+static int add_candidates(struct mesh_setup *s, const struct mesh_inviter *inviter, struct err *e)
 {
+	const struct mesh_token *t = s->token;
+	struct resolved found = {.count = 1, .addr = {inviter->endpoint}};
+	size_t room = MESH_CANDIDATES_MAX / (t->other_count + 1);
+	struct ip_addr source;
+
+	if (inviter->endpoint_name[0] && !t->is_reverse &&
+	    resolve_all(inviter->endpoint_name, &found, e) && !t->is_fleet)
+		return e->code;
+	for (size_t i = 0; i < found.count && i < room; i++) {
+		/* This machine may have the address of an inviter that is gone. */
+		if (t->is_fleet && (udp_source_towards(&found.addr[i], &source) ||
+				    ip_equal(&source, &found.addr[i])))
+			continue;
+		s->inviter[s->inviter_count] = *inviter;
+		s->inviter[s->inviter_count++].endpoint = found.addr[i];
+	}
+	return 0;
+}
+
+int mesh_list_inviters(struct mesh_setup *s, struct err *e)
+{
+	const struct mesh_token *t = s->token;
 	uint64_t now_s = (uint64_t)time(NULL);
 	char span[24];
 
-	if (t->expires_s >= now_s)
-		return resolve_inviter(t, e);
-	return err_set(
-		e, -ETIME,
-		"the token expired %s ago, or this machine's clock is wrong: create a new one "
-		"with 'edgectl mesh invite' on a node",
-		duration_rounded_text((now_s - t->expires_s) * 1000, span));
+	if (t->expires_s < now_s)
+		return err_set(e, -ETIME,
+			       "the token expired %s ago, or this machine's clock is wrong: create "
+			       "a new one "
+			       "with 'edgectl mesh invite' on a node",
+			       duration_rounded_text((now_s - t->expires_s) * 1000, span));
+	for (size_t i = 0; i <= t->other_count; i++)
+		if (add_candidates(s, i ? &t->other[i - 1] : &t->inviter, e))
+			return e->code;
+	if (!s->inviter_count)
+		return err_set(e, -EHOSTUNREACH,
+			       "this machine has no route to any node of the fleet token: check "
+			       "its network");
+	*e = (struct err){0};
+	return 0;
 }
 
 /* ---- the tunnel */
@@ -103,11 +125,11 @@ int mesh_try_wireguard(struct err *e)
 	return rc;
 }
 
-static int device_make(const struct mesh_token *t, struct err *e)
+static int device_make(const struct mesh_token *t, const struct mesh_inviter *via, struct err *e)
 {
 	char secret[MESH_KEY_TEXT], pub[MESH_KEY_TEXT], to[IP_TEXT_MAX];
 	char inviter[IP_TEXT_MAX], guest[IP_TEXT_MAX], port[8];
-	bool is_v6 = !ip_is_v4(&t->addr);
+	bool is_v6 = !ip_is_v4(&via->addr);
 	const char *const set[] = {"wg",	 "set",
 				   DEVICE,	 "private-key",
 				   "/dev/stdin", "peer",
@@ -118,11 +140,11 @@ static int device_make(const struct mesh_token *t, struct err *e)
 	int rc = mesh_device_link(DEVICE, e);
 
 	mesh_key_text(t->secret, secret);
-	mesh_key_text(t->wg_pub, pub);
-	ip_port_text(&t->endpoint, t->endpoint_port, to);
-	ip_text(&t->addr, inviter);
+	mesh_key_text(via->wg_pub, pub);
+	ip_port_text(&via->endpoint, via->endpoint_port, to);
+	ip_text(&via->addr, inviter);
 	ip_text(&t->guest, guest);
-	snprintf(port, sizeof(port), "%u", t->endpoint_port);
+	snprintf(port, sizeof(port), "%u", via->endpoint_port);
 	if (!rc && t->is_reverse)
 		rc = RUN(e, "wg", "set", DEVICE, "listen-port", port);
 	if (!rc)
@@ -134,29 +156,44 @@ static int device_make(const struct mesh_token *t, struct err *e)
 			 is_v6 ? "nodad" : NULL);
 	if (!rc)
 		rc = RUN(e, "ip", "link", "set", "dev", DEVICE, "up");
-	if (!rc)
-		rc = RUN(e, "ip", "route", "replace", inviter, "dev", DEVICE);
+	if (!is_v6) /* Without the setting, only a strict filter beside a running node drops the response. */
+		(void)keeper_sysctl_set("ipv4/conf", DEVICE, "rp_filter", 2);
 	explicit_bzero(secret, sizeof(secret));
 	return rc;
 }
 
-/* Machines that join at the same time with one token share a WireGuard key, and only the last handshake receives responses.
- * WireGuard itself would retry after 15 s, on all of them at once. */
-static void shake_hands_again(const struct mesh_token *t)
+/* A node that returns must keep its mesh device's route to the inviter. A socket that is bound to the tunnel needs no route for
+ * IPv4, and for IPv6 it finds one that is wider than the mesh. */
+static int add_route(const struct mesh_inviter *via, bool is_returning, struct err *e)
 {
-	char pub[MESH_KEY_TEXT];
-	struct err e;
+	const struct ip_prefix to = ip_prefix_of(&via->addr, is_returning ? 63 : 128);
+	char text[IP_TEXT_MAX];
 
-	/* After a failure, the request times out. */
-	if (!RUN(&e, "wg", "set", DEVICE, "peer", mesh_key_text(t->wg_pub, pub), "remove"))
-		(void)device_make(t, &e);
+	if (is_returning && ip_is_v4(&via->addr))
+		return 0;
+	return RUN(e, "ip", "route", "replace", ip_prefix_text(&to, text), "dev", DEVICE);
 }
 
-static int open_socket(const struct mesh_token *t, struct err *e)
+/* Returns a socket in the tunnel, or a negative errno. */
+static int open_tunnel(const struct mesh_token *t, const struct mesh_inviter *via,
+		       bool is_returning, struct err *e)
 {
-	int fd = udp_connect(&t->guest, &t->addr, t->port);
+	struct sockaddr_storage local, remote;
+	socklen_t local_len = ip_to_sockaddr(&t->guest, 0, &local);
+	socklen_t remote_len = ip_to_sockaddr(&via->addr, via->port, &remote);
+	int fd, rc = device_make(t, via, e) ?: add_route(via, is_returning, e);
 
-	return fd < 0 ? err_set(e, fd, "cannot use the token's tunnel: %s", strerror(-fd)) : fd;
+	if (rc)
+		return rc;
+	fd = socket(remote.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	if (fd >= 0 && !setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, DEVICE, sizeof(DEVICE)) &&
+	    !bind(fd, (struct sockaddr *)&local, local_len) &&
+	    !connect(fd, (struct sockaddr *)&remote, remote_len))
+		return fd;
+	rc = err_set(e, -errno, "cannot use the token's tunnel: %s", strerror(errno));
+	if (fd >= 0)
+		close(fd);
+	return rc;
 }
 
 static bool is_answered(int fd, const struct mesh_question *q, struct mesh_answer *ret_answer)
@@ -200,11 +237,12 @@ static bool has_handshake(void)
 
 enum join_step { STEP_SEND, STEP_HANDSHAKE, STEP_REQUEST };
 
-static void explain_silence(const struct mesh_token *t, enum join_step step, struct err *e)
+static void explain_silence(const struct mesh_token *t, const struct mesh_inviter *via,
+			    enum join_step step, struct err *e)
 {
 	char to[IP_TEXT_MAX];
 
-	ip_port_text(&t->endpoint, t->endpoint_port, to);
+	ip_port_text(&via->endpoint, via->endpoint_port, to);
 	if (step == STEP_SEND)
 		(void)err_set(e, -ETIMEDOUT,
 			      "this machine's firewall blocks the join request: allow outgoing UDP "
@@ -215,6 +253,13 @@ static void explain_silence(const struct mesh_token *t, enum join_step step, str
 			      "the inviting node has not reached this machine at %s: check that "
 			      "address, allow incoming UDP to that port, or create a new token",
 			      to);
+	else if (step == STEP_HANDSHAKE && t->is_fleet)
+		(void)err_set(
+			e, -ETIMEDOUT,
+			"no node of the fleet token responds, such as %s: a firewall drops UDP "
+			"to them, they are gone, or the token is revoked; see 'edgectl mesh "
+			"tokens'",
+			to);
 	else if (step == STEP_HANDSHAKE)
 		(void)err_set(
 			e, -ETIMEDOUT,
@@ -226,36 +271,75 @@ static void explain_silence(const struct mesh_token *t, enum join_step step, str
 			      "the tunnel to %s is up, but the join request got no response: a "
 			      "firewall drops port %u in the tunnel, or edged is stopped; run "
 			      "'edgectl doctor' there",
-			      to, t->port);
+			      to, via->port);
 }
 
-static int exchange(const struct mesh_token *t, const struct mesh_question *q,
+struct attempt {
+	const struct mesh_token *token;
+	const struct mesh_question *question;
+	struct mesh_answer answer;
+	uint32_t tries_left;
+	enum join_step step;		   /* at which the last turns have stopped */
+	const struct mesh_inviter *blamed; /* the inviter of that step */
+};
+
+/* Each turn begins with a new handshake. Machines that join at the same time with one token share a WireGuard key, and only the last
+ * handshake receives responses. WireGuard itself would retry after 15 s, on all of them at once. Returns 1 after a response. */
+static int take_turn(struct attempt *a, const struct mesh_inviter *via, struct err *e)
+{
+	uint32_t least = a->token->is_fleet ? FLEET_TURN_TRIES : TURN_TRIES;
+	uint32_t tries = a->token->is_reverse ? a->tries_left : least + randombytes_uniform(least);
+	int fd = open_tunnel(a->token, via, !ip_is_zero(&a->question->former_addr), e);
+	uint8_t msg[MESH_DATAGRAM];
+	char pub[MESH_KEY_TEXT];
+	bool has_answer = false;
+
+	if (fd < 0)
+		return fd;
+	mesh_question_write(a->question, msg);
+	for (; !has_answer && tries && a->tries_left && !is_interrupted();
+	     tries--, a->tries_left--) {
+		if (send(fd, msg, sizeof(msg), 0) < 0 && errno == EPERM)
+			a->step = STEP_SEND;
+		has_answer = is_answered(fd, a->question, &a->answer);
+	}
+	close(fd);
+	if (has_answer)
+		return 1;
+	/* Only the latest handshakes count, because the token may end during the join. */
+	if (a->step == STEP_HANDSHAKE && a->tries_left < 2 * TURN_TRIES && has_handshake()) {
+		a->step = STEP_REQUEST;
+		a->blamed = via;
+	}
+	return RUN(e, "wg", "set", DEVICE, "peer", mesh_key_text(via->wg_pub, pub), "remove");
+}
+
+/* The inviters take turns. A fleet's machines begin with different ones. */
+static int exchange(struct mesh_setup *s, const struct mesh_question *q,
 		    struct mesh_answer *ret_answer, struct err *e)
 {
-	uint32_t tries = t->is_reverse ? CALLED_TRIES : ASK_TRIES;
-	uint32_t patience = HANDSHAKE_TRIES + randombytes_uniform(HANDSHAKE_TRIES);
-	int rc = device_make(t, e), fd = rc ? -1 : open_socket(t, e);
-	uint8_t msg[MESH_DATAGRAM];
-	enum join_step step = STEP_HANDSHAKE;
-	bool has_it = false;
+	const struct mesh_token *t = s->token;
+	struct attempt a = {t, q, .step = STEP_HANDSHAKE, .blamed = s->inviter};
+	size_t turn = t->is_fleet ? randombytes_uniform((uint32_t)s->inviter_count) : 0;
+	int rc = 0;
 
-	mesh_question_write(q, msg);
-	for (uint32_t i = 1; fd >= 0 && !has_it && i <= tries && !is_interrupted(); i++) {
-		if (i % patience == 0 && !t->is_reverse)
-			shake_hands_again(t);
-		if (send(fd, msg, sizeof(msg), 0) < 0 && errno == EPERM)
-			step = STEP_SEND;
-		has_it = is_answered(fd, q, ret_answer);
-		/* Only the latest handshakes count, because the token may end during the join. */
-		if (!has_it && step == STEP_HANDSHAKE && i + patience > tries && has_handshake())
-			step = STEP_REQUEST;
+	a.tries_left = t->is_reverse ? CALLED_TRIES
+				     : ASK_TRIES + TURN_TRIES * ((uint32_t)s->inviter_count - 1);
+	for (; !rc && a.tries_left && !is_interrupted(); turn += !rc) {
+		rc = take_turn(&a, &s->inviter[turn % s->inviter_count], e);
+		/* A launch template cannot try again later. */
+		if (rc > 0 && t->is_fleet && a.answer.refusal == MESH_BUSY && a.tries_left) {
+			rc = 0;
+			usleep(ASK_MS * 1000);
+		}
 	}
-	if (fd >= 0 && !has_it)
-		explain_silence(t, step, e);
-	if (fd >= 0)
-		close(fd);
+	if (!rc)
+		explain_silence(t, a.blamed, a.step, e);
 	device_remove();
-	return has_it ? 0 : e->code;
+	s->inviter[0] = s->inviter[turn % s->inviter_count];
+	*ret_answer = a.answer;
+	explicit_bzero(&a, sizeof(a));
+	return rc > 0 ? 0 : e->code;
 }
 
 /* ---- the request */
@@ -295,10 +379,11 @@ static int explain(const struct mesh_setup *s, const struct mesh_answer *a, stru
 			s->name);
 	case MESH_NAME_OF_DOWN_NODE:
 		return err_set(e, -EEXIST,
-			       "the name %s belongs to a node that is down: choose another with "
-			       "--name, or "
-			       "first run 'edgectl node rm %s' on a node%s",
-			       s->name, s->name, s->options->replace ? "" : ", or use --replace");
+			       "the name %s belongs to a node that is down: %schoose another with "
+			       "--name, or first run 'edgectl node rm %s' on a node",
+			       s->name,
+			       s->options->replace ? "" : "take its place with --replace, ",
+			       s->name);
 	case MESH_NAME_JOINING:
 		return err_set(e, -EEXIST,
 			       "another machine is joining under the name %s: choose another name "
@@ -324,6 +409,12 @@ static int explain(const struct mesh_setup *s, const struct mesh_answer *a, stru
 		return err_set(e, -EINVAL,
 			       "this mesh uses summaries, so each node needs an endpoint: forward "
 			       "a UDP port to this machine, and give it with --endpoint");
+	case MESH_REMOVED:
+		return err_set(
+			e, -EPERM,
+			"this node was removed from the mesh: run 'edgectl node restore %s' on "
+			"another node",
+			s->name);
 	case MESH_BUSY:
 		return err_set(e, -EAGAIN,
 			       "too many machines have joined through that node without starting "
@@ -352,9 +443,11 @@ int mesh_ask(struct mesh_setup *s, struct err *e)
 	memcpy(q.name, s->name, sizeof(q.name));
 	memcpy(q.cluster, s->cluster, sizeof(q.cluster));
 	randombytes_buf(q.nonce, sizeof(q.nonce));
+	if (s->is_returning)
+		q.former_addr = s->addr;
 	rc = read_own_id(&q.id, e);
 	if (!rc)
-		rc = exchange(s->token, &q, &a, e);
+		rc = exchange(s, &q, &a, e);
 	if (!rc)
 		rc = explain(s, &a, e);
 	if (!rc) {

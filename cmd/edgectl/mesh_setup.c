@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "edge/base/duration.h"
 #include "edge/os/interface_of.h"
 #include "edge/os/resolve.h"
 #include "edge/os/run.h"
@@ -103,9 +104,9 @@ static int take_token_endpoint(struct mesh_setup *s, struct err *e)
 	if (s->options->endpoint)
 		return err_set(e, -EINVAL,
 			       "--endpoint: this token already contains the machine's endpoint");
-	s->endpoint = s->token->endpoint;
-	s->endpoint_port = s->token->endpoint_port;
-	memcpy(s->endpoint_name, s->token->endpoint_name, sizeof(s->endpoint_name));
+	s->endpoint = s->inviter->endpoint;
+	s->endpoint_port = s->inviter->endpoint_port;
+	memcpy(s->endpoint_name, s->inviter->endpoint_name, sizeof(s->endpoint_name));
 	return 0;
 }
 
@@ -114,7 +115,7 @@ static int read_endpoint(struct mesh_setup *s, struct err *e)
 	const char *given = s->options->endpoint;
 	const struct mesh_token *t = s->token;
 	char text[IP_TEXT_MAX];
-	bool has_route = t ? !udp_source_towards(&t->endpoint, &s->endpoint)
+	bool has_route = t ? !udp_source_towards(&s->inviter->endpoint, &s->endpoint)
 			   : !udp_source_towards(&ip_anywhere[0], &s->endpoint) ||
 					 !udp_source_towards(&ip_anywhere[1], &s->endpoint);
 
@@ -131,17 +132,18 @@ static int read_endpoint(struct mesh_setup *s, struct err *e)
 			e, -EHOSTUNREACH,
 			"this machine has no route to the inviting node at %s: add one, or use a "
 			"token from another node",
-			ip_text(&t->endpoint, text));
+			ip_text(&s->inviter->endpoint, text));
 	if (!given && (!has_route || is_link_local(&s->endpoint)))
 		return err_set(
 			e, -EHOSTUNREACH,
 			"cannot detect this machine's address: give it with --endpoint ADDRESS");
-	if (t && ip_equal(&s->endpoint, &t->endpoint) && s->endpoint_port == t->endpoint_port)
+	if (t && ip_equal(&s->endpoint, &s->inviter->endpoint) &&
+	    s->endpoint_port == s->inviter->endpoint_port)
 		return err_set(
 			e, -EEXIST,
 			"the endpoint %s belongs to the inviting node: give this machine's own "
 			"address with --endpoint",
-			ip_port_text(&t->endpoint, t->endpoint_port, text));
+			ip_port_text(&s->inviter->endpoint, s->inviter->endpoint_port, text));
 	return 0;
 }
 
@@ -193,6 +195,22 @@ int mesh_write_file(const char *name, mode_t mode, const char *text, struct err 
 	return write_file_of(0, name, mode, text, e);
 }
 
+int mesh_keep_token(const struct mesh_token *t, struct err *e)
+{
+	char text[MESH_TOKEN_TEXT], kept[MESH_TOKEN_TEXT] = "";
+	int rc = 0;
+
+	mesh_token_write(t, text);
+	(void)file_read(MESH_TOKEN_FILE, 0, kept, sizeof(kept)); /* it may be missing */
+	if (strcmp(text, kept) != 0)
+		rc = file_create(MESH_TOKEN_FILE, text, strlen(text),
+				 (struct file_options){.mode = 0600, .flags = FILE_REPLACE})
+			     ?: 1;
+	explicit_bzero(text, sizeof(text));
+	explicit_bzero(kept, sizeof(kept));
+	return rc < 0 ? err_set(e, rc, "cannot write " MESH_TOKEN_FILE ": %s", strerror(-rc)) : rc;
+}
+
 static void write_list(FILE *f, const char *key, const struct ectl_texts *list)
 {
 	for (size_t i = 0; i < list->count; i++)
@@ -202,16 +220,20 @@ static void write_list(FILE *f, const char *key, const struct ectl_texts *list)
 static void write_conf(const struct mesh_setup *s, const char *key_file, FILE *f)
 {
 	char addr[IP_TEXT_MAX], endpoint[ENDPOINT_TEXT_MAX], key[MESH_KEY_TEXT];
+	char span[DURATION_TEXT_MAX];
 	const struct mesh_node_options *o = s->options;
 	const struct mesh_token *t = s->token;
 
 	fprintf(f,
 		"# Written by edgectl mesh. 'man edge.conf' describes each key.\n"
-		"[node]\nname = %s\nregion = %s\n\n"
-		"[mesh]\ndevice = " MESH_DEVICE "\naddress = %s\ncluster = %s\nkey_file = %s\n"
+		"[node]\nname = %s\nregion = %s\n",
+		s->name, s->region);
+	if (o->ephemeral_s)
+		fprintf(f, "ephemeral = %s\n", duration_text(o->ephemeral_s * 1000, span));
+	fprintf(f,
+		"\n[mesh]\ndevice = " MESH_DEVICE "\naddress = %s\ncluster = %s\nkey_file = %s\n"
 		"wireguard = managed\nwireguard_key = %s\n",
-		s->name, s->region, ip_text(&s->addr, addr), s->cluster, key_file,
-		path[WIREGUARD_KEY]);
+		ip_text(&s->addr, addr), s->cluster, key_file, path[WIREGUARD_KEY]);
 	fprintf(f, "wireguard_pub = %s\nendpoint = %s\n", mesh_key_text(s->pub, key),
 		s->is_behind_nat ? "none"
 				 : endpoint_text(s->endpoint_name, &s->endpoint, s->endpoint_port,
@@ -219,12 +241,13 @@ static void write_conf(const struct mesh_setup *s, const char *key_file, FILE *f
 	if (o->mtu)
 		fprintf(f, "mtu = %u\n", (unsigned int)o->mtu);
 	if (t) {
-		fprintf(f, "seed = %s\n", ip_port_text(&t->addr, t->port, addr));
-		fprintf(f, "peer = %s %s %s\n", mesh_key_text(t->wg_pub, key),
-			t->is_reverse ? "none"
-				      : endpoint_text(t->endpoint_name, &t->endpoint,
-						      t->endpoint_port, endpoint),
-			ip_text(&t->addr, addr));
+		fprintf(f, "seed = %s\n", ip_port_text(&s->inviter->addr, s->inviter->port, addr));
+		fprintf(f, "peer = %s %s %s\n", mesh_key_text(s->inviter->wg_pub, key),
+			t->is_reverse
+				? "none"
+				: endpoint_text(s->inviter->endpoint_name, &s->inviter->endpoint,
+						s->inviter->endpoint_port, endpoint),
+			ip_text(&s->inviter->addr, addr));
 	}
 	if (s->has_summaries)
 		fputs("\n[regions]\nmode = summaries\n", f);
@@ -308,6 +331,8 @@ int mesh_setup_write(const struct mesh_setup *s, struct err *e)
 	rc = conf_text(s, path[CLUSTER_KEY], conf, e);
 	if (!rc)
 		rc = make_dir(MESH_DIR, e);
+	if (!rc && s->options->ephemeral_s && mesh_keep_token(s->token, e) < 0)
+		rc = e->code;
 	while (!rc && made < FILE_COUNT) {
 		/* edged reads the cluster key as its owner, because operators are in edged's group. */
 		rc = write_file_of(made == CLUSTER_KEY ? user->pw_uid : 0, path[made], mode[made],
@@ -316,6 +341,8 @@ int mesh_setup_write(const struct mesh_setup *s, struct err *e)
 	}
 	if (!rc && rename(path[NEW_CONF], MESH_CONF))
 		rc = err_set(e, -errno, "cannot write " MESH_CONF ": %s", strerror(errno));
+	if (rc)
+		(void)unlink(MESH_TOKEN_FILE); /* only an ephemeral node has one */
 	while (rc && made > 0)
 		unlink(path[--made]);
 	(void)sigprocmask(SIG_SETMASK, &before, NULL);
@@ -366,7 +393,7 @@ out:
 }
 
 /* The lock is on the parent of /etc/edge, which may not exist yet. It lasts until the process exits. */
-static int lock_setup(struct err *e)
+int mesh_lock_setup(struct err *e)
 {
 	int fd = open("/etc", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
@@ -386,8 +413,12 @@ int mesh_setup_begin(const struct mesh_node_options *o, const struct mesh_token 
 	*s = (struct mesh_setup){.options = &s->completed, .completed = *o, .token = token};
 	if (o->replace)
 		s->completed.name = o->replace;
-	if (lock_setup(e) || mesh_check_machine(e) || read_names(s, e) || read_endpoint(s, e) ||
-	    mesh_setup_reach(s, e))
+	if (o->ephemeral_s && token && token->is_reverse)
+		return err_set(
+			e, -EINVAL,
+			"--ephemeral cannot be used with a token from 'mesh invite --endpoint'");
+	if ((token && mesh_list_inviters(s, e)) || mesh_lock_setup(e) || mesh_check_machine(e) ||
+	    read_names(s, e) || read_endpoint(s, e) || mesh_setup_reach(s, e))
 		return e->code;
 	find_uplink(s->uplink, sizeof(s->uplink));
 	mesh_key_new(s->secret, s->pub);
@@ -395,7 +426,7 @@ int mesh_setup_begin(const struct mesh_node_options *o, const struct mesh_token 
 	randombytes_buf(prefix.b + 1, 5); /* a unique local /48 (RFC 4193) */
 	if (o->is_ipv4 || mesh_check_ipv6(NULL))
 		prefix = MESH_IPV4_RANGE;
-	s->addr = mesh_addr_of(token ? &token->addr : &prefix, s->pub);
+	s->addr = mesh_addr_of(token ? &token->inviter.addr : &prefix, s->pub);
 	return mesh_check_node(s, e) || try_conf(s, e) ? e->code : 0;
 }
 

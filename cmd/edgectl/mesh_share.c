@@ -74,7 +74,7 @@ int mesh_setup_reach(struct mesh_setup *s, struct err *e)
 			"reach this machine through NAT, set its public address as endpoint "
 			"in " MESH_CONF "\n",
 			ip_text(&s->endpoint, text));
-	s->is_behind_nat = s->token && !o->public_if.count && !ip_is_private(&s->token->endpoint);
+	s->is_behind_nat = s->token && !o->public_if.count && !ip_is_private(&s->inviter->endpoint);
 	if (s->is_behind_nat)
 		fputs("This machine is behind NAT, so it joins without an endpoint. It needs no "
 		      "open port.\n",

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "cmd/config/conf.h"
@@ -167,8 +168,8 @@ static bool is_token_of_mesh(const struct mesh_token *t, const struct conf *conf
 	struct ip_addr addr;
 	uint16_t port;
 
-	if (!ip_is_v4(&t->addr) || !nodes)
-		return !memcmp(t->addr.b, conf->mesh_addr[0].b, 8);
+	if (!ip_is_v4(&t->guest) || !nodes)
+		return !memcmp(t->guest.b, conf->mesh_addr[0].b, 8);
 	for (size_t i = 0; i < conf->peer_count; i++)
 		if (mesh_token_names(t, &conf->peer[i].addr))
 			return true;
@@ -219,11 +220,14 @@ static int resume(const struct ectl_line *l, const struct mesh_token *t,
 			  !ectl_bool(ectl_at(nodes, "nodes", i), "is_removed") || !t;
 	ctl_disconnect(c);
 	*ret_client = NULL;
-	if (rc)
+	if (!rc && t && o->ephemeral_s && t->is_fleet && t->expires_s > (uint64_t)time(NULL))
+		rc = mesh_keep_token(t, e);
+	if (rc < 0)
 		return CTL_REFUSED;
-	ectl_effect = is_running || o->is_no_start ? ECTL_UNCHANGED : ECTL_CHANGED;
+	ectl_effect = !rc && (is_running || o->is_no_start) ? ECTL_UNCHANGED : ECTL_CHANGED;
 	if (o->is_no_start || (is_running && is_met)) {
-		mesh_say(l, "this machine is set up already: nothing to change");
+		mesh_say(l, "this machine is set up already: %s",
+			 rc ? "it keeps the new token for its return" : "nothing to change");
 		return 0;
 	}
 	if (!is_running && !is_started(l, e))
@@ -275,13 +279,18 @@ int mesh_init(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit
 	return rc;
 }
 
-static int set_up_with(const struct ectl_line *l, struct mesh_token *t,
+static int set_up_with(const struct ectl_line *l, const struct mesh_token *t,
 		       struct ctl_client **ret_client, struct err *e)
 {
+	const struct mesh_node_options *o = l->options;
 	struct mesh_setup s;
 	sigset_t before;
-	int rc = mesh_prepare_token(t, e) || mesh_setup_begin(l->options, t, &s, e);
+	int rc = mesh_setup_begin(l->options, t, &s, e);
 
+	if (!rc && o->ephemeral_s && !t->is_fleet)
+		ectl_error_line(
+			"edgectl: warning: after a long outage, this node can return only while "
+			"its token is valid; 'edgectl mesh invite --fleet' creates one that lasts");
 	if (!rc) {
 		if (!s.is_behind_nat)
 			port_test_warn_wireguard(&s.endpoint, s.endpoint_port);

@@ -25,7 +25,8 @@ static void put_node(struct ectl_table *t, const struct row *row, bool has_versi
 	bool is_edge = ectl_bool(n, "is_edge"), is_worker = ectl_bool(n, "is_worker");
 
 	ectl_cell(t, "%s%s", row->name, ectl_bool(n, "is_self") ? " *" : "");
-	ectl_cell(t, "%s%s%s%s%s", ectl_node_state(n, text),
+	ectl_cell(t, "%s%s%s%s%s%s", ectl_node_state(n, text),
+		  ectl_bool(n, "is_ephemeral") ? ", ephemeral" : "",
 		  ectl_bool(n, "is_drained") ? ", drained" : "",
 		  ectl_has(n, "drained_part") ? " " : "", ectl_str(n, "drained_part"),
 		  ectl_bool(n, "is_removed") ? ", removed" : "");

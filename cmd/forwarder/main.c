@@ -163,6 +163,7 @@ static int to_keeper(const struct conf *conf, struct keeper_config *ret_cfg, str
 		.invite_port = invite_port(conf),
 		.segment = conf->segment[0] ? conf->segment : NULL,
 		.bgp_socket = conf->ignores_bgp ? NULL : conf->bgp_socket,
+		.is_ephemeral = conf->ephemeral_s && conf_has_backup_dir(conf),
 		.build = edge_version,
 	};
 	memcpy(ret_cfg->mesh_addr, conf->mesh_addr, sizeof(ret_cfg->mesh_addr));

@@ -135,20 +135,36 @@ static bool has_endpoint(const struct mesh_question *q, const struct ip_addr *ad
 	return ip_equal(&q->endpoint, addr) && q->endpoint_port == port;
 }
 
+static bool is_returning(const struct mesh_question *q)
+{
+	return !ip_is_zero(&q->former_addr);
+}
+
+/* A node keeps its address when it changes its key, so a returning node states it. */
+static struct ip_addr address_for(const struct admission_mesh *m, const struct mesh_question *q)
+{
+	return is_returning(q) ? q->former_addr : mesh_addr_of(&m->addr, q->wg_pub);
+}
+
 static enum mesh_refusal conflict_with_node(const struct admission_node *n,
 					    const struct mesh_question *q)
 {
 	bool is_down = n->state == GOSSIP_DEAD || n->state == GOSSIP_LEFT;
+	bool has_same_id =
+		!sodium_is_zero(q->id.b, sizeof(q->id.b)) && !node_id_cmp(&n->id, &q->id);
 
+	if (is_returning(q) && has_same_id)
+		return n->is_removed ? MESH_REMOVED : MESH_ADMITTED;
 	if (!memcmp(n->wg_pub, q->wg_pub, MESH_KEY_BYTES))
 		return MESH_KEY_UNFIT;
 	/* A removed node frees its name. It may join again, and counts once `edgectl node restore` has run. */
 	if (n->is_removed)
 		return MESH_ADMITTED;
 	/* A machine keeps its node.key when it leaves, and may come back under its name. */
-	if (!sodium_is_zero(q->id.b, sizeof(q->id.b)) && !node_id_cmp(&n->id, &q->id))
+	if (has_same_id)
 		return n->state == GOSSIP_ALIVE ? MESH_ID_RUNNING : MESH_ADMITTED;
-	if (q->name[0] && !strcmp(n->name, q->name) && !(is_down && q->is_replacing))
+	if (q->name[0] && !strcmp(n->name, q->name) &&
+	    !(is_down && (q->is_replacing || n->is_ephemeral)))
 		return is_down ? MESH_NAME_OF_DOWN_NODE : MESH_NAME_TAKEN;
 	/* Machines behind different NATs may detect the same private address, and that works. */
 	if (q->is_endpoint_explicit && !is_down && has_endpoint(q, &n->endpoint, n->endpoint_port))
@@ -182,7 +198,8 @@ static bool is_address_taken(const struct admission *a, const struct admission_m
 	struct admission_node n;
 
 	for (size_t i = 0; m->node_at(i, &n, m->arg); i++)
-		if (ip_equal(&n.addr, addr) && memcmp(n.wg_pub, q->wg_pub, MESH_KEY_BYTES) != 0)
+		if (ip_equal(&n.addr, addr) && memcmp(n.wg_pub, q->wg_pub, MESH_KEY_BYTES) != 0 &&
+		    !(is_returning(q) && !node_id_cmp(&n.id, &q->id)))
 			return true;
 	for (size_t i = 0; i < a->joining_count; i++)
 		if (ip_equal(&a->joining[i].peer.addr, addr))
@@ -193,10 +210,11 @@ static bool is_address_taken(const struct admission *a, const struct admission_m
 static enum mesh_refusal find_refusal(const struct admission *a, const struct admission_mesh *m,
 				      const struct mesh_question *q, char ret_other[MODEL_NAME_MAX])
 {
-	struct ip_addr addr = mesh_addr_of(&m->addr, q->wg_pub);
+	struct ip_addr addr = address_for(m, q);
 	struct admission_node n;
 
-	if (q->cluster[0] && strcmp(q->cluster, m->cluster) != 0)
+	if ((q->cluster[0] && strcmp(q->cluster, m->cluster) != 0) ||
+	    memcmp(addr.b, m->addr.b, ip_is_v4(&m->addr) ? 14 : 8) != 0)
 		return MESH_OTHER_CLUSTER;
 	if (q->is_behind_nat && m->has_summaries)
 		return MESH_NEEDS_ENDPOINT;
@@ -227,7 +245,7 @@ bool admission_decide(struct admission *a, const struct admission_mesh *m,
 		      struct admission_token *t, const struct mesh_question *q,
 		      struct mesh_answer *ret_answer)
 {
-	struct admission_joining j = {.peer = {.addr = mesh_addr_of(&m->addr, q->wg_pub),
+	struct admission_joining j = {.peer = {.addr = address_for(m, q),
 					       .endpoint = q->endpoint,
 					       .endpoint_port = q->endpoint_port},
 				      .until_s = m->now_s + ADMISSION_JOINING_S};
@@ -239,11 +257,16 @@ bool admission_decide(struct admission *a, const struct admission_mesh *m,
 	memcpy(ret_answer->wg_pub, q->wg_pub, MESH_KEY_BYTES);
 	if (is_retransmission(a, &j))
 		return false;
+	/* An earlier attempt of a returning node may have had another endpoint. */
+	for (size_t i = a->joining_count; is_returning(q) && i-- > 0;)
+		if (!memcmp(a->joining[i].peer.wg_pub, q->wg_pub, MESH_KEY_BYTES))
+			a->joining[i] = a->joining[--a->joining_count];
 	ret_answer->refusal = t->left ? find_refusal(a, m, q, ret_answer->other) : MESH_USED_UP;
 	if (ret_answer->refusal)
 		return false;
 	a->joining[a->joining_count++] = j;
-	if (--t->left == 0 && t->expires_s > m->now_s + ADMISSION_SPENT_S)
+	if (!t->is_fleet && !is_returning(q) && --t->left == 0 &&
+	    t->expires_s > m->now_s + ADMISSION_SPENT_S)
 		t->expires_s = m->now_s + ADMISSION_SPENT_S;
 	return true;
 }

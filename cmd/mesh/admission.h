@@ -14,7 +14,8 @@
 #include "edge/agent/agent.h"
 
 #define INVITES_MAX 16
-#define ADMISSION_JOINING_MAX (AGENT_GUESTS_MAX - INVITES_MAX)
+#define ADMISSION_FLEET_MAX (2 * INVITES_MAX) /* both sides of a partition may create the maximum */
+#define ADMISSION_JOINING_MAX (AGENT_GUESTS_MAX - INVITES_MAX - ADMISSION_FLEET_MAX)
 #define ADMISSION_JOINING_S 900 /* the time that an admitted machine has to start its daemons */
 #define ADMISSION_SPENT_S                                                                          \
 	15 /* a used-up token keeps its tunnel, because the response may be lost */
@@ -26,6 +27,7 @@ struct admission_token {
 	uint64_t expires_s;
 	struct ip_addr endpoint; /* of the new machine, if this node opens the tunnel */
 	uint16_t endpoint_port;
+	bool is_fleet; /* `left` is not counted down, and the file does not list it */
 };
 /* A machine that was admitted and whose node record has not arrived yet. */
 struct admission_joining {
@@ -46,7 +48,7 @@ struct admission_node {
 	struct node_id id;
 	char name[MODEL_NAME_MAX];
 	enum gossip_state state;
-	bool is_removed;
+	bool is_removed, is_ephemeral;
 	uint8_t wg_pub[MESH_KEY_BYTES];
 	struct ip_addr addr, endpoint; /* in the mesh, and WireGuard's */
 	uint16_t endpoint_port;
@@ -66,7 +68,7 @@ bool admission_expire(struct admission *a, const struct admission_mesh *m);
 /* The unexpired token with this address, or NULL. WireGuard lets no other peer send from that address. */
 struct admission_token *admission_token_at(struct admission *a, const struct ip_addr *from,
 					   uint64_t now_s);
-/* Fills the response except for the cluster key. Returns true if the request took one use of the token; a refusal and a
+/* Fills the response except for the cluster key. Returns true if the machine is now joining; a refusal and a
  * retransmission change nothing. */
 bool admission_decide(struct admission *a, const struct admission_mesh *m,
 		      struct admission_token *t, const struct mesh_question *q,

@@ -12,11 +12,17 @@
 #include "gossip/os/file.h"
 
 #define TICK_MS 1000
+/* WireGuard refuses a handshake whose time precedes that of the peer's last one, and the machines that share a token have different
+ * clocks. So a fleet token's peer is deleted for one tick, this long after its last request. */
+#define RENEW_PEER_S 3
 
 struct invites {
 	struct invites_config cfg;
 	char path[300];
 	struct admission admission;
+	struct fleet fleet;
+	bool is_fleet_stale;	       /* a record of a fleet token has changed */
+	uint64_t open_fleet;	       /* bit i: fleet token i has its peer */
 	const struct route_view *view; /* for node_at(); valid until the loop runs again */
 	uv_timer_t timer;
 };
@@ -79,8 +85,10 @@ static bool node_at(size_t i, struct admission_node *ret_node, void *arg)
 
 	if (i < members) {
 		gossip_core_member_at(v->cfg.core, i, &m);
-		*ret_node = (struct admission_node){
-			.id = m.id, .state = m.state, .is_removed = m.is_removed};
+		*ret_node = (struct admission_node){.id = m.id,
+						    .state = m.state,
+						    .is_removed = m.is_removed,
+						    .is_ephemeral = m.tenure != GOSSIP_PERMANENT};
 		snprintf(ret_node->name, sizeof(ret_node->name), "%s", m.name);
 		return true;
 	}
@@ -91,6 +99,7 @@ static bool node_at(size_t i, struct admission_node *ret_node, void *arg)
 		.id = n->id,
 		.state = n->state,
 		.is_removed = gossip_core_member_get(v->cfg.core, &n->id, &m) && m.is_removed,
+		.is_ephemeral = n->node.ephemeral_s,
 		.addr = n->node.mesh_addr,
 		.endpoint = n->node.wg_addr,
 		.endpoint_port = n->node.wg_port};
@@ -132,9 +141,38 @@ static void tell_agent(struct invites *v)
 		g[n].endpoint = a->token[i].endpoint;
 		g[n].endpoint_port = a->token[i].endpoint_port;
 	}
+	for (size_t i = 0; i < v->fleet.count; i++) {
+		if (!(v->open_fleet >> i & 1))
+			continue;
+		memcpy(g[n].wg_pub, v->fleet.token[i].record.wg_pub, sizeof(g[n].wg_pub));
+		g[n++].addr = v->fleet.token[i].record.addr;
+	}
 	for (size_t i = 0; i < a->joining_count; i++)
 		g[n++] = a->joining[i].peer;
 	agent_set_guests(v->cfg.agent, g, n);
+}
+
+static void update_fleet(struct invites *v)
+{
+	bool has_changed = v->is_fleet_stale;
+	uint64_t open = 0, now = now_s();
+
+	if (v->is_fleet_stale)
+		fleet_load(&v->fleet);
+	v->is_fleet_stale = false;
+	for (size_t i = 0; i < v->fleet.count; i++) {
+		struct fleet_token *t = &v->fleet.token[i];
+
+		if (t->asked_s && now >= t->asked_s + RENEW_PEER_S)
+			t->asked_s = 0;
+		else if (t->record.expires_unix_s > now && v->cfg.is_managed &&
+			 model_fleet_token_lists(&t->record, v->cfg.wg_pub))
+			open |= UINT64_C(1) << i;
+	}
+	has_changed |= open != v->open_fleet;
+	v->open_fleet = open;
+	if (has_changed)
+		tell_agent(v);
 }
 
 static void on_timer(uv_timer_t *t)
@@ -142,6 +180,7 @@ static void on_timer(uv_timer_t *t)
 	struct invites *v = t->data;
 	struct admission_mesh mesh = mesh_now(v);
 
+	update_fleet(v);
 	if (v->admission.joining_count)
 		look_at_nodes(v);
 	if (!admission_expire(&v->admission, &mesh))
@@ -164,12 +203,23 @@ int invites_open(uv_loop_t *uv, const struct invites_config *cfg, struct invites
 	mesh = mesh_now(v);
 	if (admission_expire(&v->admission, &mesh))
 		save_or_warn(v);
-	tell_agent(v);
+	v->fleet = (struct fleet){.agent = cfg->agent, .core = cfg->core};
+	v->is_fleet_stale = true;
+	update_fleet(v);
 	uv_timer_init(uv, &v->timer);
 	v->timer.data = v;
 	uv_timer_start(&v->timer, on_timer, TICK_MS, TICK_MS);
 	*ret_invites = v;
 	return 0;
+}
+
+void invites_event(struct invites *v, const struct gossip_event *ev)
+{
+	if (!v || (ev->kind != GOSSIP_EV_RECORD && ev->kind != GOSSIP_EV_RECORD_GONE) ||
+	    ev->record.kind != MODEL_KIND_FLEET_TOKEN || uv_is_closing((uv_handle_t *)&v->timer))
+		return;
+	v->is_fleet_stale = true;
+	uv_timer_start(&v->timer, on_timer, 0, TICK_MS);
 }
 
 void invites_close(struct invites *v)
@@ -185,69 +235,138 @@ void invites_free(struct invites *v)
 
 /* ---- tokens */
 
-static void id_of(const struct admission_token *t, char id[INVITE_ID_TEXT])
+static struct invite_look look_at_token(const struct invites *v, const struct admission_token *t)
 {
-	sodium_bin2hex(id, INVITE_ID_TEXT, t->wg_pub, (INVITE_ID_TEXT - 1) / 2);
+	uint64_t now = now_s();
+	struct invite_look look = {.left = t->left,
+				   .left_s = t->expires_s > now ? t->expires_s - now : 0,
+				   .issuer = agent_self(v->cfg.agent)->name};
+
+	invite_id(t->wg_pub, look.id);
+	return look;
 }
 
-static void set_endpoint(const struct invites *v, const struct endpoint *callee,
-			 struct mesh_token *t)
+static struct admission_token token_of_record(const struct model_fleet_token *record)
+{
+	struct admission_token t = {.addr = record->addr,
+				    .left = 1,
+				    .expires_s = record->expires_unix_s,
+				    .is_fleet = true};
+
+	memcpy(t.wg_pub, record->wg_pub, sizeof(t.wg_pub));
+	return t;
+}
+
+bool invites_at(const struct invites *v, size_t i, struct invite_look *ret_look)
+{
+	size_t own = v->admission.token_count;
+
+	if (i < own) {
+		*ret_look = look_at_token(v, &v->admission.token[i]);
+		return true;
+	}
+	if (i - own >= v->fleet.count)
+		return false;
+	const struct model_fleet_token *record = &v->fleet.token[i - own].record;
+	const struct admission_token t = token_of_record(record);
+
+	*ret_look = look_at_token(v, &t);
+	ret_look->issuer = record->issuer;
+	ret_look->inviters = record->inviter_count;
+	ret_look->live_inviters = fleet_live_inviters(&v->fleet, record);
+	return true;
+}
+
+static bool find_token(const struct invites *v, const char *id, struct invite_look *ret_look)
+{
+	for (size_t i = 0; invites_at(v, i, ret_look); i++)
+		if (!strcmp(ret_look->id, id))
+			return true;
+	return false;
+}
+
+static struct fleet_token *fleet_token_at(struct invites *v, const struct ip_addr *addr)
+{
+	for (size_t i = 0; i < v->fleet.count; i++)
+		if (ip_equal(&v->fleet.token[i].record.addr, addr))
+			return &v->fleet.token[i];
+	return NULL;
+}
+
+static int choose_self(const struct invites *v, const struct endpoint *callee, struct mesh_token *t,
+		       struct err *e)
 {
 	const struct model_node *self = agent_self(v->cfg.agent);
+	struct mesh_inviter *i = &t->inviter;
 
 	t->is_reverse = callee->port;
-	t->endpoint = t->is_reverse ? callee->addr : self->wg_addr;
-	t->endpoint_port = t->is_reverse ? callee->port : self->wg_port;
-	memcpy(t->endpoint_name, t->is_reverse ? callee->name : self->wg_name, ENDPOINT_NAME_MAX);
+	*i = (struct mesh_inviter){.addr = v->cfg.addr,
+				   .port = v->cfg.port,
+				   .endpoint = t->is_reverse ? callee->addr : self->wg_addr,
+				   .endpoint_port = t->is_reverse ? callee->port : self->wg_port};
+	memcpy(i->wg_pub, v->cfg.wg_pub, sizeof(i->wg_pub));
+	memcpy(i->endpoint_name, t->is_reverse ? callee->name : self->wg_name, ENDPOINT_NAME_MAX);
+	if (ip_is_zero(&i->endpoint))
+		return err_set(e, -EOPNOTSUPP,
+			       "this node has no endpoint, so a new machine cannot reach it: "
+			       "create the token on another node, or give the new machine's "
+			       "address with --endpoint");
+	if (v->admission.token_count == INVITES_MAX)
+		return err_set(e, -ENOSPC,
+			       "this node already has %d open tokens: list them with 'edgectl mesh "
+			       "tokens' and revoke one",
+			       INVITES_MAX);
+	return 0;
 }
 
-int invites_add(struct invites *v, uint32_t uses, uint64_t seconds, const struct endpoint *callee,
-		char ret_token[MESH_TOKEN_TEXT], struct err *e)
+static int add_own(struct invites *v, const struct admission_token *t, struct err *e)
 {
 	struct admission *a = &v->admission;
-	struct mesh_token t = {
-		.addr = v->cfg.addr, .port = v->cfg.port, .expires_s = now_s() + seconds};
-	struct admission_token x = {.left = uses,
+	int rc;
+
+	a->token[a->token_count++] = *t;
+	rc = save(v, e);
+	if (rc)
+		a->token_count--;
+	else
+		tell_agent(v);
+	return rc;
+}
+
+int invites_add(struct invites *v, const struct invite_request *q, char ret_token[MESH_TOKEN_TEXT],
+		struct invite_look *ret_look, struct err *e)
+{
+	struct mesh_token t = {.expires_s = now_s() + q->seconds};
+	struct admission_token x = {.left = q->uses,
 				    .expires_s = t.expires_s,
-				    .endpoint = callee->addr,
-				    .endpoint_port = callee->port};
+				    .endpoint = q->callee.addr,
+				    .endpoint_port = q->callee.port};
 	int rc;
 
 	if (!v->cfg.is_managed || !mesh_addr_can_invite(&v->cfg.addr))
 		return err_set(e, -EOPNOTSUPP,
 			       "this mesh was configured by hand and does not support join tokens: "
 			       "configure the new node by hand too");
-	set_endpoint(v, callee, &t);
-	if (ip_is_zero(&t.endpoint))
-		return err_set(e, -EOPNOTSUPP,
-			       "this node has no endpoint, so a new machine cannot reach it: "
-			       "create the token on another node, or give the new machine's "
-			       "address with --endpoint");
-	if (a->token_count == INVITES_MAX)
-		return err_set(e, -ENOSPC,
-			       "this node already has %d open tokens: list them with 'edgectl mesh "
-			       "tokens' and revoke one",
-			       INVITES_MAX);
-	memcpy(t.wg_pub, v->cfg.wg_pub, sizeof(t.wg_pub));
+	if (q->uses ? choose_self(v, &q->callee, &t, e) : fleet_choose_inviters(&v->fleet, &t, e))
+		return e->code;
 	snprintf(t.cluster, sizeof(t.cluster), "%s", v->cfg.cluster);
 	do { /* IPv4 has only 256 addresses for tokens */
 		mesh_key_new(t.secret, x.wg_pub);
 		mesh_token_finish(&t);
-	} while (admission_token_at(a, &t.guest, 0));
+	} while (admission_token_at(&v->admission, &t.guest, 0) || fleet_token_at(v, &t.guest));
 	x.addr = t.guest;
-	a->token[a->token_count++] = x;
-	rc = save(v, e);
-	if (rc) {
-		a->token_count--;
-	} else {
-		tell_agent(v);
+	rc = t.is_fleet ? fleet_add(&v->fleet, &t, now_s(), e) : add_own(v, &x, e);
+	if (!rc) {
+		update_fleet(v);
 		mesh_token_write(&t, ret_token);
+		*ret_look = look_at_token(v, &x);
+		ret_look->inviters = ret_look->live_inviters = t.is_fleet ? t.other_count + 1 : 0;
 	}
 	sodium_memzero(&t, sizeof(t));
 	return rc;
 }
 
-int invites_rm(struct invites *v, const char *id, struct err *e)
+static int remove_own(struct invites *v, const char *id, struct err *e)
 {
 	struct admission_mesh mesh = mesh_now(v);
 	struct admission *a = &v->admission;
@@ -255,36 +374,33 @@ int invites_rm(struct invites *v, const char *id, struct err *e)
 	struct err why;
 
 	for (size_t i = 0; i < a->token_count; i++) {
-		id_of(&a->token[i], have);
-		if (strcmp(id, have) != 0)
-			continue;
-		a->token[i].expires_s = 0;
-		(void)admission_expire(a, &mesh); /* it drops at least this token */
-		tell_agent(v);
-		return save(v, &why) ? err_set(e, why.code,
-					       "the revocation could not be saved, so a restart of "
-					       "edged makes the token valid again: %.150s",
-					       why.text)
-				     : 0;
+		invite_id(a->token[i].wg_pub, have);
+		if (!strcmp(id, have))
+			a->token[i].expires_s = 0;
 	}
-	return err_set(
-		e, -ENOENT,
-		"this node has no token with the id '%.12s': 'edgectl mesh tokens' lists the ids",
-		id);
+	(void)admission_expire(a, &mesh); /* it drops at least this token */
+	tell_agent(v);
+	return save(v, &why) ? err_set(e, why.code,
+				       "the revocation could not be saved, so a restart of "
+				       "edged makes the token valid again: %.150s",
+				       why.text)
+			     : 0;
 }
 
-bool invites_at(const struct invites *v, size_t i, struct invite_look *ret_look)
+int invites_rm(struct invites *v, const char *id, struct invite_look *ret_look, struct err *e)
 {
-	const struct admission_token *t;
-	uint64_t now = now_s();
+	int rc;
 
-	if (i >= v->admission.token_count)
-		return false;
-	t = &v->admission.token[i];
-	id_of(t, ret_look->id);
-	ret_look->left = t->left;
-	ret_look->left_s = t->expires_s > now ? t->expires_s - now : 0;
-	return true;
+	if (!find_token(v, id, ret_look))
+		return err_set(e, -ENOENT,
+			       "this node has no token with the id '%.12s': 'edgectl mesh tokens' "
+			       "lists the ids",
+			       id);
+	if (!ret_look->inviters)
+		return remove_own(v, id, e);
+	rc = fleet_remove(&v->fleet, id, e);
+	update_fleet(v);
+	return rc == -ENOENT ? 0 : rc;
 }
 
 size_t invites_new_key(struct invites *v, const uint8_t wg_pub[MESH_KEY_BYTES])
@@ -295,6 +411,7 @@ size_t invites_new_key(struct invites *v, const uint8_t wg_pub[MESH_KEY_BYTES])
 		return 0;
 	memcpy(v->cfg.wg_pub, wg_pub, sizeof(v->cfg.wg_pub));
 	v->admission.token_count = 0;
+	update_fleet(v);
 	tell_agent(v);
 	save_or_warn(v);
 	return count;
@@ -321,7 +438,7 @@ static void decide(struct invites *v, struct admission_token *t, const struct me
 	char text[IP_TEXT_MAX], id[INVITE_ID_TEXT];
 	struct admission_mesh mesh = mesh_now(v);
 
-	id_of(t, id);
+	invite_id(t->wg_pub, id);
 	look_at_nodes(v);
 	if (admission_decide(&v->admission, &mesh, t, q, ret_answer)) {
 		edged_log("info", "joining", "address=%s token=%s left=%u",
@@ -331,10 +448,19 @@ static void decide(struct invites *v, struct admission_token *t, const struct me
 	}
 }
 
+bool invites_is_joining(const struct invites *v, const struct gossip_addr *from)
+{
+	for (size_t i = 0; v && i < v->admission.joining_count; i++)
+		if (!memcmp(v->admission.joining[i].peer.addr.b, from->ip, sizeof(from->ip)))
+			return true;
+	return false;
+}
+
 int invites_recv(struct invites *v, const struct gossip_addr *from, const uint8_t *msg, size_t len)
 {
 	uint8_t out[MESH_DATAGRAM];
-	struct admission_token *t;
+	struct admission_token *t, of_fleet;
+	struct fleet_token *fleet;
 	struct mesh_question q;
 	struct mesh_answer a;
 	struct ip_addr source;
@@ -346,6 +472,12 @@ int invites_recv(struct invites *v, const struct gossip_addr *from, const uint8_
 		return -EAGAIN; /* the agent is closed */
 	memcpy(source.b, from->ip, sizeof(source.b));
 	t = admission_token_at(&v->admission, &source, now_s());
+	fleet = t ? NULL : fleet_token_at(v, &source);
+	if (fleet && v->open_fleet >> (fleet - v->fleet.token) & 1) {
+		fleet->asked_s = now_s();
+		of_fleet = token_of_record(&fleet->record);
+		t = &of_fleet;
+	}
 	if (!t)
 		return -EPERM;
 	decide(v, t, &q, &a);

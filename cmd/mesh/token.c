@@ -8,12 +8,15 @@
 #include "gossip/crypto/seal.h"
 
 #define PREFIX "edge-"
-#define VERSION 2
+#define VERSION 3
 #define SPACES " \t\r\n" /* ignored, because mail and terminals wrap long lines */
 #define SUM_BYTES 6
 #define SUM_MARK 7 /* in the first byte of the private key */
 #define FIXED_BYTES (1 + 32 + 16 + 16 + 2 + 2 + 32 + 16 + 8)
-#define BYTES_MAX (FIXED_BYTES + 2 + ENDPOINT_NAME_MAX + MODEL_NAME_MAX)
+#define INVITER_BYTES (32 + 16 + 16 + 2 + 2) /* without its DNS name */
+#define BYTES_MAX                                                                                  \
+	(FIXED_BYTES + 3 + ENDPOINT_NAME_MAX + MODEL_NAME_MAX +                                    \
+	 (MODEL_INVITERS_MAX - 1) * (INVITER_BYTES + ENDPOINT_NAME_MAX))
 _Static_assert(sizeof(PREFIX) + sodium_base64_ENCODED_LEN(
 					BYTES_MAX, sodium_base64_VARIANT_URLSAFE_NO_PADDING) <=
 		       MESH_TOKEN_TEXT,
@@ -67,7 +70,24 @@ static void put_name(struct cursor *c, const char *name)
 
 static uint8_t version_of(const struct mesh_token *t)
 {
-	return t->is_reverse || t->endpoint_name[0] ? 2 : 1;
+	if (t->is_fleet)
+		return 3;
+	return t->is_reverse || t->inviter.endpoint_name[0] ? 2 : 1;
+}
+
+static void put_inviter(struct cursor *c, const struct mesh_inviter *i)
+{
+	put(c, i->wg_pub, sizeof(i->wg_pub));
+	put(c, i->endpoint.b, sizeof(i->endpoint.b));
+	put(c, i->addr.b, sizeof(i->addr.b));
+	put_number(c, i->endpoint_port, 2);
+	put_number(c, i->port, 2);
+}
+
+static void put_endpoint_name(struct cursor *c, const struct mesh_inviter *i)
+{
+	put_number(c, strlen(i->endpoint_name), 1);
+	put(c, i->endpoint_name, strlen(i->endpoint_name));
 }
 
 static size_t pack(const struct mesh_token *t, uint8_t ret_buf[BYTES_MAX])
@@ -75,19 +95,20 @@ static size_t pack(const struct mesh_token *t, uint8_t ret_buf[BYTES_MAX])
 	struct cursor c = {ret_buf};
 
 	put_number(&c, version_of(t), 1);
-	put(&c, t->wg_pub, sizeof(t->wg_pub));
-	put(&c, t->endpoint.b, sizeof(t->endpoint.b));
-	put(&c, t->addr.b, sizeof(t->addr.b));
-	put_number(&c, t->endpoint_port, 2);
-	put_number(&c, t->port, 2);
+	put_inviter(&c, &t->inviter);
 	put(&c, t->secret, sizeof(t->secret));
-	put(&c, ip_is_v4(&t->addr) ? t->sum4 : t->guest.b, SUM_BYTES);
+	put(&c, ip_is_v4(&t->inviter.addr) ? t->sum4 : t->guest.b, SUM_BYTES);
 	put(&c, t->guest.b + SUM_BYTES, sizeof(t->guest.b) - SUM_BYTES);
 	put_number(&c, t->expires_s, 8);
-	if (version_of(t) == 2) {
+	if (version_of(t) >= 2) {
 		put_number(&c, t->is_reverse, 1);
-		put_number(&c, strlen(t->endpoint_name), 1);
-		put(&c, t->endpoint_name, strlen(t->endpoint_name));
+		put_endpoint_name(&c, &t->inviter);
+	}
+	if (t->is_fleet)
+		put_number(&c, t->other_count, 1);
+	for (size_t i = 0; i < t->other_count; i++) {
+		put_inviter(&c, &t->other[i]);
+		put_endpoint_name(&c, &t->other[i]);
 	}
 	put(&c, t->cluster, strlen(t->cluster));
 	return (size_t)(c.p - ret_buf);
@@ -96,14 +117,14 @@ static size_t pack(const struct mesh_token *t, uint8_t ret_buf[BYTES_MAX])
 void mesh_token_finish(struct mesh_token *t)
 {
 	uint8_t buf[BYTES_MAX], sum[crypto_generichash_BYTES_MIN];
-	size_t fixed = ip_is_v4(&t->addr) ? 14 : 8;
+	size_t fixed = ip_is_v4(&t->inviter.addr) ? 14 : 8;
 
 	t->secret[0] |= SUM_MARK;
-	t->guest = t->addr;
+	t->guest = t->inviter.addr;
 	memset(t->guest.b + fixed, 0xff, sizeof(t->guest.b) - fixed);
 	memset(t->sum4, 0, sizeof(t->sum4));
 	crypto_generichash(sum, sizeof(sum), buf, pack(t, buf), NULL, 0);
-	if (ip_is_v4(&t->addr)) {
+	if (ip_is_v4(&t->inviter.addr)) {
 		memcpy(t->sum4, sum, SUM_BYTES);
 		t->guest.b[15] = sum[SUM_BYTES];
 	} else {
@@ -138,30 +159,64 @@ static bool has_right_sum(const struct mesh_token *t)
 /* Releases that wrote no checksum had only IPv6 meshes. */
 static bool is_older(const struct mesh_token *t)
 {
-	return version_of(t) == 1 && !(t->secret[0] & SUM_MARK) && !ip_is_v4(&t->addr) &&
+	return version_of(t) == 1 && !(t->secret[0] & SUM_MARK) && !ip_is_v4(&t->inviter.addr) &&
 	       !ip_is_v4(&t->guest);
+}
+
+static bool is_usable(const struct mesh_inviter *i, const struct ip_addr *guest)
+{
+	return ip_is_unicast(&i->endpoint) && ip_is_unicast(&i->addr) && i->endpoint_port &&
+	       i->port && !memcmp(guest->b, i->addr.b, 8);
 }
 
 static bool is_intact(const struct mesh_token *t, size_t cluster_len)
 {
 	return !model_name_check(t->cluster) && strlen(t->cluster) == cluster_len &&
-	       ip_is_unicast(&t->endpoint) && ip_is_unicast(&t->addr) && t->endpoint_port &&
-	       t->port && mesh_addr_is_reserved(&t->guest) && !memcmp(t->guest.b, t->addr.b, 8) &&
+	       is_usable(&t->inviter, &t->guest) && mesh_addr_is_reserved(&t->guest) &&
 	       (is_older(t) || has_right_sum(t));
 }
 
-static bool unpack_version_2(struct cursor *c, size_t left, struct mesh_token *t)
+static void get_inviter(struct cursor *c, struct mesh_inviter *i)
 {
-	size_t len;
+	get(c, i->wg_pub, sizeof(i->wg_pub));
+	get(c, i->endpoint.b, sizeof(i->endpoint.b));
+	get(c, i->addr.b, sizeof(i->addr.b));
+	i->endpoint_port = (uint16_t)get_number(c, 2);
+	i->port = (uint16_t)get_number(c, 2);
+}
 
-	if (left < 2 || c->p[0] > 1)
+static bool get_endpoint_name(struct cursor *c, const uint8_t *end, struct mesh_inviter *i)
+{
+	size_t len = c->p < end ? get_number(c, 1) : SIZE_MAX;
+
+	if (len >= ENDPOINT_NAME_MAX || len > (size_t)(end - c->p))
+		return false;
+	get(c, i->endpoint_name, len);
+	return strlen(i->endpoint_name) == len && (!len || endpoint_is_name(i->endpoint_name));
+}
+
+static bool unpack_version_2(struct cursor *c, const uint8_t *end, struct mesh_token *t)
+{
+	if (c->p[0] > 1)
 		return false;
 	t->is_reverse = get_number(c, 1);
-	len = get_number(c, 1);
-	if (len >= ENDPOINT_NAME_MAX || len > left - 2)
+	return get_endpoint_name(c, end, &t->inviter);
+}
+
+static bool unpack_version_3(struct cursor *c, const uint8_t *end, struct mesh_token *t)
+{
+	t->is_fleet = true;
+	if (t->is_reverse || c->p == end || c->p[0] >= MODEL_INVITERS_MAX)
 		return false;
-	get(c, t->endpoint_name, len);
-	return strlen(t->endpoint_name) == len && (!len || endpoint_is_name(t->endpoint_name));
+	t->other_count = get_number(c, 1);
+	for (struct mesh_inviter *i = t->other; i < t->other + t->other_count; i++) {
+		if (end - c->p < INVITER_BYTES)
+			return false;
+		get_inviter(c, i);
+		if (!get_endpoint_name(c, end, i) || !is_usable(i, &t->guest))
+			return false;
+	}
+	return true;
 }
 
 static bool unpack(uint8_t *buf, size_t len, struct mesh_token *ret_token)
@@ -171,16 +226,13 @@ static bool unpack(uint8_t *buf, size_t len, struct mesh_token *ret_token)
 
 	if (len <= FIXED_BYTES)
 		return false;
-	get(&c, t->wg_pub, sizeof(t->wg_pub));
-	get(&c, t->endpoint.b, sizeof(t->endpoint.b));
-	get(&c, t->addr.b, sizeof(t->addr.b));
-	t->endpoint_port = (uint16_t)get_number(&c, 2);
-	t->port = (uint16_t)get_number(&c, 2);
+	get_inviter(&c, &t->inviter);
 	get(&c, t->secret, sizeof(t->secret));
-	get(&c, ip_is_v4(&t->addr) ? t->sum4 : t->guest.b, SUM_BYTES);
+	get(&c, ip_is_v4(&t->inviter.addr) ? t->sum4 : t->guest.b, SUM_BYTES);
 	get(&c, t->guest.b + SUM_BYTES, sizeof(t->guest.b) - SUM_BYTES);
 	t->expires_s = get_number(&c, 8);
-	if (buf[0] == 2 && !unpack_version_2(&c, len - FIXED_BYTES, t))
+	if ((buf[0] >= 2 && !unpack_version_2(&c, buf + len, t)) ||
+	    (buf[0] == 3 && !unpack_version_3(&c, buf + len, t)))
 		return false;
 	len -= (size_t)(c.p - buf);
 	if (buf[0] != version_of(t) || len >= MODEL_NAME_MAX)
@@ -222,7 +274,10 @@ int mesh_token_read(const char *text, struct mesh_token *ret_token, struct err *
 
 bool mesh_token_names(const struct mesh_token *t, const struct ip_addr *addr)
 {
-	return ip_equal(&t->addr, addr);
+	for (size_t i = 0; i < t->other_count; i++)
+		if (ip_equal(&t->other[i].addr, addr))
+			return true;
+	return ip_equal(&t->inviter.addr, addr);
 }
 
 /* ---- the datagrams */
@@ -243,6 +298,7 @@ static bool is_one(uint8_t what, const uint8_t *msg, size_t len)
 void mesh_question_write(const struct mesh_question *q, uint8_t ret_msg[MESH_DATAGRAM])
 {
 	struct cursor c = begin(MESH_QUESTION, ret_msg);
+	bool is_returning = !ip_is_zero(&q->former_addr);
 
 	put(&c, q->wg_pub, sizeof(q->wg_pub));
 	put(&c, q->endpoint.b, sizeof(q->endpoint.b));
@@ -250,10 +306,11 @@ void mesh_question_write(const struct mesh_question *q, uint8_t ret_msg[MESH_DAT
 	put_name(&c, q->name);
 	put_name(&c, q->cluster);
 	put(&c, q->id.b, sizeof(q->id.b));
-	put(&c, q->nonce, sizeof(q->nonce));
+	put(&c, is_returning ? q->former_addr.b : q->nonce, sizeof(q->nonce));
 	put_number(&c, q->is_endpoint_explicit, 1);
 	put_number(&c, q->is_replacing, 1);
 	put_number(&c, q->is_behind_nat, 1);
+	put_number(&c, is_returning, 1);
 }
 
 int mesh_question_read(const uint8_t *msg, size_t len, struct mesh_question *ret)
@@ -274,6 +331,9 @@ int mesh_question_read(const uint8_t *msg, size_t len, struct mesh_question *ret
 	ret->is_endpoint_explicit = get_number(&c, 1) & 1;
 	ret->is_replacing = get_number(&c, 1) & 1;
 	ret->is_behind_nat = get_number(&c, 1) & 1;
+	ret->former_addr = (struct ip_addr){0};
+	if (get_number(&c, 1) & 1)
+		memcpy(ret->former_addr.b, ret->nonce, sizeof(ret->nonce));
 	if (!ip_is_unicast(&ret->endpoint) || !ret->endpoint_port)
 		return -EBADMSG;
 	return sodium_is_zero(ret->wg_pub, sizeof(ret->wg_pub)) ? -EBADMSG : 0;

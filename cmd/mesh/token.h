@@ -5,7 +5,9 @@
  * revoked or expired. Through that tunnel the new node sends one clear datagram to the gossip port, and receives its mesh address
  * and the cluster key, or a refusal.
  *
- * Version   A token with a DNS name or is_reverse has version 2, which older releases refuse. All others have version 1.
+ * A fleet token is such a peer of several nodes, its inviters, and has no limit of uses.
+ *
+ * Version   A fleet token has version 3. Another token with a DNS name or is_reverse has version 2. All others have version 1.
  * Checksum  Older releases accept one token layout only, so the checksum occupies bits that they treat as random: the last 48
  *           bits of the token's address. The three lowest bits of the private key, which X25519 ignores, say that it is there.
  *           In a mesh without IPv6 it replaces the first 48 bits of that address, which are zero.
@@ -15,24 +17,30 @@
 
 #include "bpf/abi/dp_invite_abi.h"
 #include "edge/base/ip.h"
-#include "edge/model/model.h"
+#include "edge/model/fleet_token.h"
 #include "gossip/base/err.h"
 #include "gossip/base/record.h"
 
 #define MESH_WG_PORT 51820
-#define MESH_TOKEN_TEXT 384
+#define MESH_TOKEN_TEXT 2048
 #define MESH_KEY_BYTES 32
 
-struct mesh_token {
-	uint8_t wg_pub[MESH_KEY_BYTES]; /* of who invites */
+struct mesh_inviter {
+	uint8_t wg_pub[MESH_KEY_BYTES];
 	struct ip_addr endpoint, addr;
-	uint16_t endpoint_port, port;	/* WireGuard's, gossip's */
+	uint16_t endpoint_port, port;	       /* WireGuard's, gossip's */
+	char endpoint_name[ENDPOINT_NAME_MAX]; /* "" = none */
+};
+struct mesh_token {
+	struct mesh_inviter inviter; /* the only one, or the one in use */
+	bool is_fleet;
+	struct mesh_inviter other[MODEL_INVITERS_MAX - 1];
+	size_t other_count;
 	uint8_t secret[MESH_KEY_BYTES]; /* the guest's private key */
 	struct ip_addr guest;
 	uint8_t sum4[6];    /* the checksum, if the addresses are IPv4 */
 	uint64_t expires_s; /* unix time */
 	char cluster[MODEL_NAME_MAX];
-	char endpoint_name[ENDPOINT_NAME_MAX]; /* "" = none */
 	bool is_reverse; /* the endpoint is the new machine's, and the inviting node opens the tunnel */
 };
 /* Sets the token's address, which contains the checksum. All other fields must be final. */
@@ -55,8 +63,10 @@ struct mesh_question {
 	uint16_t endpoint_port;
 	/* Older releases send zeros for the remaining fields. */
 	char name[MODEL_NAME_MAX], cluster[MODEL_NAME_MAX];
-	struct node_id id;	   /* from an existing node.key; zero = the machine has none */
-	uint8_t nonce[16];	   /* secret, so that only the sender can repeat the request */
+	struct node_id id; /* from an existing node.key; zero = the machine has none */
+	uint8_t nonce[16]; /* secret, so that only the sender can repeat the request */
+	/* Of an ephemeral node that asks for its tunnel back; otherwise zero. It is sent in place of the nonce. */
+	struct ip_addr former_addr;
 	bool is_endpoint_explicit; /* from --endpoint, and not from the routing table */
 	bool is_replacing;	   /* it may have the name of a node that is down */
 	bool is_behind_nat;
@@ -74,6 +84,7 @@ enum mesh_refusal {
 	MESH_KEY_UNFIT, /* the WireGuard key is in use, or yields a reserved address */
 	MESH_BUSY,
 	MESH_NEEDS_ENDPOINT, /* the mesh uses summaries */
+	MESH_REMOVED,	     /* the returning node, by `node rm` */
 };
 struct mesh_answer {
 	enum mesh_refusal

@@ -104,7 +104,7 @@
 	X("quarantine.release", WRITE, change, ctl_quarantine_release, CTL_BIT(spec), 0)           \
 	X("mesh.invite", SECRET, look, ctl_mesh_invite, 0,                                         \
 	  CTL_BIT(count) | CTL_BIT(seconds) | CTL_BIT(node) | CTL_BIT(spec) | CTL_BIT(addr) |      \
-		  CTL_BIT(verb))                                                                   \
+		  CTL_BIT(verb) | CTL_BIT(lifetime))                                               \
 	X("mesh.endpoint", WRITE, look, ctl_mesh_endpoint, CTL_BIT(node) | CTL_BIT(spec), 0)       \
 	X("mesh.tokens", READ, look, ctl_mesh_tokens, 0, 0)                                        \
 	X("mesh.revoke", WRITE, look, ctl_mesh_revoke, CTL_BIT(name), 0)                           \

@@ -32,7 +32,8 @@ static void on_member(struct agent *a, const struct gossip_event *ev)
 	if (ev->is_new || m->state != ev->old_state) {
 		agent_say(a, "member", &a->self, m->name, "%s, was %s", route_state_text(m->state),
 			  ev->is_new ? "unknown" : route_state_text(ev->old_state))
-			->tone = tone_of(m->state);
+			->tone =
+			m->tenure && m->state != GOSSIP_ALIVE ? REPORT_NEUTRAL : tone_of(m->state);
 		agent_log("info", "member", "node=%s region=%s state=%s was=%s", m->name, m->region,
 			  route_state_text(m->state),
 			  ev->is_new ? "new" : route_state_text(ev->old_state));
@@ -42,6 +43,7 @@ static void on_member(struct agent *a, const struct gossip_event *ev)
 		agent_tables_newcomer(a, m);
 		agent_peer_checks_member(a, m);
 	}
+	a->link->ephemeral.is_due = true;
 	/* Who left still serves: its word follows the tables that do without it. */
 	if (is_down && m->state != GOSSIP_LEFT)
 		agent_maps_node_down(a, &m->id);
@@ -180,6 +182,7 @@ static void on_tick(uv_timer_t *t)
 	agent_leases_tick(a);
 	agent_slots_tick(a);
 	agent_history_tick(a);
+	agent_ephemeral_tick(a);
 	if (agent_is_invalid(a, AGENT_ROUTES))
 		agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
 	if (agent_cut_off_update(a, &a->world->view))
@@ -207,6 +210,7 @@ static void on_health_timer(uv_timer_t *t)
 	struct agent *a = t->data;
 
 	agent_save_check(a);
+	agent_ephemeral_update(a);
 	agent_probing_tick(a, a->link->is_fwd_up);
 	if (agent_peer_checks_are_due(a))
 		agent_peer_checks_tick(a, agent_peer_probe_write);
@@ -373,6 +377,7 @@ int agent_open(uv_loop_t *uv, const struct agent_config *cfg, struct gossip_core
 	/* A large store takes long to load, and others are not asked meanwhile. */
 	a->opened_ms = agent_now_ms(a);
 	uv_timer_start(&a->shell->tick_timer, on_tick, TICK_MS, TICK_MS);
+	agent_ephemeral_tick(a); /* before the first message */
 	agent_regions_changed(a);
 	agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
 	*ret_agent = a;

@@ -115,7 +115,7 @@ struct agent;
 int agent_open(uv_loop_t *uv, const struct agent_config *cfg, struct gossip_core *core,
 	       struct store *store, struct agent **ret_agent, struct err *e);
 /* WireGuard peers besides those that node records name: who was invited, and has not joined. Copied. */
-#define AGENT_GUESTS_MAX 64
+#define AGENT_GUESTS_MAX 96
 void agent_set_guests(struct agent *a, const struct agent_guest *guest, size_t count);
 /* For `edged --check`: -EEXIST if the state directory says that another node holds self's WireGuard key or a mesh address. */
 int agent_peers_check(const char *state_dir, const struct model_node *self, struct err *e);

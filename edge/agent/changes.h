@@ -111,6 +111,10 @@ void agent_node_rm(struct agent *a, const char *name, const struct agent_order *
 void agent_node_replace(struct agent *a, bool is_forced, const struct agent_request *q);
 void agent_node_restore(struct agent *a, const char *name, const struct agent_request *q);
 
+/* Writes a shared record that is no part of the configuration, and so has no history. An empty value deletes it. */
+int agent_shared_write(struct agent *a, uint8_t kind, const char *key, struct model_bytes value,
+		       struct err *e);
+
 /* ---- the history */
 
 /* It is valid until the loop runs on. */

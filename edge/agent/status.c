@@ -206,7 +206,8 @@ static void add_lone_problem(struct agent *a, struct problem_list *l)
 	const char *left = NULL;
 
 	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
-		if (!node_id_cmp(&n->id, &a->self) || agent_is_removed(a, &n->id))
+		if (!node_id_cmp(&n->id, &a->self) || agent_is_removed(a, &n->id) ||
+		    route_node_has_vanished(n))
 			continue;
 		if (n->state != GOSSIP_LEFT)
 			return;

@@ -9,6 +9,9 @@
 
 #include "edge/base/ip.h"
 
+/* The tunnel of a join token. Its route leads into the mesh, so it is no local subnet. */
+#define UNDERLAY_JOIN_DEVICE "edge-join"
+
 enum underlay_use {
 	UNDERLAY_GATEWAY = 1, /* the next hop of a route that does not use the mesh device */
 	UNDERLAY_OWN = 2,     /* on an interface other than the mesh device */

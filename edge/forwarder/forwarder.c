@@ -225,6 +225,7 @@ static void tick_cb(uv_timer_t *t)
 	scan_if_due(k);
 	switch_tick(k);
 	flows_tick(k);
+	keeper_return_tick(k);
 	follow_syn_limits(k);
 	if (k->loop->tick_count % VERIFY_TICKS == 0)
 		keeper_if_verify(k);
@@ -248,6 +249,8 @@ static int request_cb(const struct fwd_msg *msg, uint64_t peer, struct err *e, v
 		return keeper_segment_request(k, msg, peer, e);
 	if (msg->kind == FWD_BGP)
 		return keeper_bgp_request(k, msg, peer, e);
+	if (msg->kind == FWD_RETURN)
+		return keeper_return_request(k, e);
 	if (msg->kind == FWD_GROW)
 		return keeper_grow_request(k, msg, peer);
 	if (!k->mesh->wg)

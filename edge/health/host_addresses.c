@@ -40,7 +40,7 @@ struct reading {
 	bool has_source;	   /* a default route names its source address */
 	bool is_short;		   /* memory ran out */
 	struct underlay *underlay; /* NULL = not wanted */
-	int mesh_ifindex;
+	int mesh_ifindex, join_ifindex;
 };
 
 /* bits: of the address's family; 0 = a single address. */
@@ -88,7 +88,7 @@ static void next_hop_cb(const struct nl_route *hop, void *arg)
 		return;
 	r->list.has_default[hop->family == AF_INET6] |= !hop->dst_bits && !nl_route_is_own(hop);
 	add(r, &hop->gateway, HOST_GATEWAY);
-	if (hop->oif != r->mesh_ifindex) {
+	if (hop->oif != r->mesh_ifindex && hop->oif != r->join_ifindex) {
 		add_underlay(r, &hop->gateway, 0, UNDERLAY_GATEWAY);
 		if (is_on_link && is_main && !hop->is_multipath)
 			add_underlay(r, &hop->dst, hop->dst_bits, UNDERLAY_LAN);
@@ -219,12 +219,15 @@ static int read_all(struct reading *r)
 int host_underlay_read(const char *mesh_device, struct underlay *ret_underlay)
 {
 	struct underlay u = {0};
-	struct reading r = {.underlay = &u, .mesh_ifindex = (int)if_nametoindex(mesh_device)};
+	struct reading r = {.underlay = &u,
+			    .mesh_ifindex = (int)if_nametoindex(mesh_device),
+			    .join_ifindex = (int)if_nametoindex(UNDERLAY_JOIN_DEVICE)};
 	int rc = read_all(&r);
 
 	free(r.list.entry);
 	/* The routes of a device that was made meanwhile would pass for local subnets. */
-	if (!rc && r.mesh_ifindex != (int)if_nametoindex(mesh_device))
+	if (!rc && (r.mesh_ifindex != (int)if_nametoindex(mesh_device) ||
+		    r.join_ifindex != (int)if_nametoindex(UNDERLAY_JOIN_DEVICE)))
 		rc = -EINTR;
 	if (rc || r.is_short) {
 		underlay_done(&u);

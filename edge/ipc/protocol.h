@@ -29,6 +29,7 @@ enum fwd_kind {
 	FWD_GROW,
 	FWD_MAPS, /* carries the fds again, before the reply to FWD_GROW_SWITCH */
 	FWD_BGP, /* data: some struct ip_prefix. The reply has a struct bgp_answer, or no data if it is unknown */
+	FWD_RETURN, /* of an ephemeral node that is cut off: runs `edgectl mesh return`, and does not wait */
 };
 enum fwd_grow_verb {
 	FWD_GROW_LOAD =

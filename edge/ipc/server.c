@@ -213,7 +213,7 @@ static void request(struct peer *p, const struct fwd_msg *msg)
 		return;
 	}
 	if (msg->kind != FWD_VIP && msg->kind != FWD_WGPEER && msg->kind != FWD_HOLD &&
-	    msg->kind != FWD_GROW && msg->kind != FWD_BGP) {
+	    msg->kind != FWD_GROW && msg->kind != FWD_BGP && msg->kind != FWD_RETURN) {
 		answer(p, msg->seq, -EINVAL, "unknown request");
 		return;
 	}

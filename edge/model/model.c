@@ -83,7 +83,7 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 			 5u + has_key + 2u * has_endpoint + has_second + n->vips.is_told +
 				 (n->wg_name[0] != 0) + (n->setup[0] != 0) + (primaries > 0) +
 				 has_relay + (n->share.addr_count > 0) + n->knows_refining +
-				 (n->capabilities != 0));
+				 (n->capabilities != 0) + (n->ephemeral_s != 0));
 	model_pack_key_text(&p, "n", n->name);
 	model_pack_key_text(&p, "r", n->region);
 	model_pack_key_addr(&p, "a", &n->mesh_addr);
@@ -100,6 +100,8 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 		model_pack_key_bool(&p, "rt", true);
 	if (n->capabilities)
 		model_pack_key_uint(&p, "c", n->capabilities);
+	if (n->ephemeral_s)
+		model_pack_key_uint(&p, "e", n->ephemeral_s);
 	if (has_second)
 		model_pack_key_addr(&p, "a2", &n->mesh_addr2);
 	if (has_key)
@@ -148,6 +150,7 @@ int model_node_decode(const uint8_t *buf, size_t len, struct model_node *ret_nod
 		MODEL_FREE_TEXT("su", n.setup),
 		MODEL_FREE_TEXT("v", n.version),
 		MODEL_UINT("c", n.capabilities, UINT64_MAX),
+		MODEL_UINT("e", n.ephemeral_s, UINT32_MAX),
 		MODEL_BOOL("rt", n.knows_refining),
 		MODEL_OTHER("vp", n.vips, model_prefixes_read),
 		MODEL_BYTES("rl", n.relay.b),

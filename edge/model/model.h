@@ -32,10 +32,11 @@ enum model_kind {
 	MODEL_KIND_SEED = 67,	  /* shared; key "flow": the data path's hash seed, made once */
 	MODEL_KIND_FILTER =
 		68, /* shared; key "filter/SERVICE/PREFIX", SERVICE * for every service */
-	MODEL_KIND_COUNTDOWN = 70, /* shared; key as the override's */
-	MODEL_KIND_WEIGHT = 71,	   /* likewise */
-	MODEL_KIND_CLOCK = 73,	   /* shared; key: its id in hex */
-	MODEL_KIND_HISTORY = 74,   /* shared; a random key: edge/history/entry.h */
+	MODEL_KIND_COUNTDOWN = 70,   /* shared; key as the override's */
+	MODEL_KIND_WEIGHT = 71,	     /* likewise */
+	MODEL_KIND_CLOCK = 73,	     /* shared; key: its id in hex */
+	MODEL_KIND_HISTORY = 74,     /* shared; a random key: edge/history/entry.h */
+	MODEL_KIND_FLEET_TOKEN = 75, /* shared; key: its id; edge/model/fleet_token.h */
 	MODEL_KIND_LEASE = RECORD_KIND_SLOT,
 };
 
@@ -70,7 +71,12 @@ struct model_share { /* edge/model/share.h; unused entries are zero */
 };
 
 /* The flags of the node record are used up. Readers ignore the capabilities that they do not know. */
-enum model_capability { MODEL_KNOWS_HISTORY = 1 /* and the policy protect */ };
+enum model_capability {
+	MODEL_KNOWS_HISTORY = 1, /* and the policy protect */
+	MODEL_KNOWS_FLEET = 2,	 /* fleet tokens, ephemeral nodes and default health checks */
+};
+#define MODEL_EPHEMERAL_S 120 /* the default of model_node.ephemeral_s */
+#define MODEL_EPHEMERAL_S_MAX 86400
 
 #define MODEL_PRIMARIES_MAX 8
 #define MODEL_SETUP_MAX 128
@@ -95,8 +101,9 @@ struct model_node {
 	struct ip_addr primary[MODEL_PRIMARIES_MAX];
 	struct node_id relay; /* of a node without an endpoint (edge/route/relays.h); zero = none */
 	struct model_share share;
-	bool knows_shares; /* its version can deliver packets that came to a shared address */
-	bool knows_edges;  /* its version obeys model_service.edge and weight orders */
+	uint32_t ephemeral_s; /* other nodes forget it after it has been down so long; 0 = never */
+	bool knows_shares;    /* its version can deliver packets that came to a shared address */
+	bool knows_edges;     /* its version obeys model_service.edge and weight orders */
 	bool knows_blocks; /* it forwards replies to model_backend.block; never set by a summary */
 	bool knows_load; /* it obeys struct model_intake and the policies balance, overflow and dial */
 	uint64_t capabilities; /* enum model_capability; never set by a summary */

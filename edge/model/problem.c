@@ -153,19 +153,19 @@ static const char *subject_name(const struct problem_entry *e, char letter, char
 	}
 }
 
-const char *problem_fix(const struct problem_entry *e, char buf[PROBLEM_TEXT_MAX])
+const char *problem_fix(const struct problem_entry *e, char buf[PROBLEM_FIX_MAX])
 {
 	size_t len = 0, kept = 0;
 	bool is_complete = true;
 	char ip[IP_TEXT_MAX];
 
-	for (const char *c = e->fix ? e->fix : table[e->id].fix; *c && len < PROBLEM_TEXT_MAX - 1;
+	for (const char *c = e->fix ? e->fix : table[e->id].fix; *c && len < PROBLEM_FIX_MAX - 1;
 	     c++) {
 		if (*c == '{') {
 			const char *name = subject_name(e, c[1], ip);
 
 			is_complete &= name[0] != 0;
-			len += (size_t)snprintf(buf + len, PROBLEM_TEXT_MAX - len, "%s", name);
+			len += (size_t)snprintf(buf + len, PROBLEM_FIX_MAX - len, "%s", name);
 			c += strcspn(c, "}");
 		} else if (len || *c != ' ') {
 			buf[len++] = *c;

@@ -98,7 +98,8 @@ void problem_list_clear(struct problem_list *l);
 /* A hash of the id, the hop and the subjects. It is never 0. */
 uint64_t problem_key(const struct problem_entry *e);
 /* The fix with the names of the subjects. A sentence that needs a missing subject is left out. */
-const char *problem_fix(const struct problem_entry *e, char buf[PROBLEM_TEXT_MAX]);
+#define PROBLEM_FIX_MAX 480
+const char *problem_fix(const struct problem_entry *e, char buf[PROBLEM_FIX_MAX]);
 
 /* Copies the text, and appends " [PHRASE]" unless it contains the problem's phrase. A long text is cut so that the phrase fits. */
 const char *problem_add_phrase(enum problem problem, const char *text, char *buf, size_t cap);

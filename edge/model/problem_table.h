@@ -14,6 +14,10 @@
 #define EDGE_MODEL_PROBLEM_TABLE_H
 
 /* clang-format off */
+/* A removed node cannot be replaced, so the replacement comes first. */
+#define LOST_NODE_FIX(node) \
+	"If " node " is lost, run `edgectl mesh invite --replace " node "`, or `edgectl node rm " node "` if no machine will take its place."
+
 #define PROBLEMS_OF_SERVICES(X) \
 	X(NO_USABLE_BACKEND, "no_usable_backend", CRITICAL, NONE, "has no usable backend", \
 	  "Every backend of the service is failing, drained or unreachable.", \
@@ -70,7 +74,7 @@
 	X(VIP_RESERVED, "vip_reserved", WARNING, EDGE, "", \
 	  "The VIP is [an address that a node depends on](reserved-addresses.md#addresses-that-cannot-be-vips).", \
 	  "Choose another VIP. If it is on an interface on purpose, add it to `vip_prefix`. " \
-	  "If {peer} is gone for good, run `edgectl node rm {peer}`.") \
+	  LOST_NODE_FIX("{peer}")) \
 	X(NO_SHARED_ADDRESS, "no_shared_address", CRITICAL, EDGE, "", \
 	  "The service uses [shared addresses](../how-to/share-an-address.md), but no running edge has one of this family.", \
 	  "Start the edge that shares an address. If there is none, set `share` in an edge's edge.conf, and restart its daemons.") \
@@ -158,7 +162,7 @@
 	X(NODE_DEAD, "node_dead", CRITICAL, TUNNEL, "packets go elsewhere", \
 	  "Neither edged nor the kernel of the node responds.", \
 	  "Check the machine. If its address has changed, give the new one to `edgectl mesh endpoint {node}`. " \
-	  "If it is gone for good, run `edgectl node rm {node}`.") \
+	  LOST_NODE_FIX("{node}")) \
 	X(NODE_SUSPECT, "node_suspect", WARNING, TUNNEL, "packets go elsewhere", \
 	  "The node has just stopped responding.", \
 	  "If this lasts, check the machine and its network.") \
@@ -209,8 +213,8 @@
 	  "Set the same `service_writers` in edge.conf on all nodes.") \
 	X(DELETIONS_PENDING, "deletions_pending", WARNING, NONE, "deletions are remembered until", \
 	  "A node has not confirmed many [tombstones](limits.md#fixed-limits).", \
-	  "Start or upgrade the node. If it is gone for good, run `edgectl node rm {peer}`. " \
-	  "For a region, `edgectl status` on one of its nodes shows which node it is.") \
+	  "Start or upgrade the node. " LOST_NODE_FIX("{peer}") \
+	  " For a region, `edgectl status` on one of its nodes shows which node it is.") \
 	X(REGION_DEAD, "region_dead", CRITICAL, TUNNEL, "nobody there answers, its ways in are not used", \
 	  "No node of the region responds. Services use backends in other regions.", \
 	  "Check the region's network.") \
@@ -251,7 +255,8 @@
 	  "Check the seed addresses and `wg show`, then the cluster name and key.") \
 	X(NODE_ALONE, "node_alone", WARNING, NONE, "", \
 	  "This node had peers, and none is running.", \
-	  "Start the other nodes, or remove them with `edgectl node rm`. After a restore without /etc/edge/mesh/peers, add `seed` and `peer` lines.") \
+	  "Start the other nodes. " LOST_NODE_FIX("NODE") \
+	  " After a restore without /etc/edge/mesh/peers, add `seed` and `peer` lines.") \
 	X(WRONG_CLUSTER, "wrong_cluster", WARNING, NONE, "with another cluster key or name", \
 	  "This node receives gossip that it cannot decrypt.", \
 	  "If the sender belongs to this mesh, give it the key from `edgectl keys export` and the same cluster name.") \
@@ -265,7 +270,7 @@
 	  "A node claims a WireGuard key, mesh address or endpoint that " \
 	  "[it cannot have](reserved-addresses.md#wireguard-keys-and-mesh-addresses).", \
 	  "Correct edge.conf on the node that is wrong, and restart edgefwd and edged there. " \
-	  "If {peer} is gone for good, run `edgectl node rm {peer}`.")
+	  LOST_NODE_FIX("{peer}"))
 
 #define PROBLEMS_OF_ONE_NODE(X) \
 	X(FORWARDER_DISCONNECTED, "forwarder_disconnected", WARNING, NONE, "edgefwd is not connected", \

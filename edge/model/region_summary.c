@@ -207,7 +207,7 @@ static void pack_node(struct model_packer *p, const struct summary_from_node *fr
 	bool has_key = memcmp(n->wg_pub, zero, sizeof(zero)) != 0, has_endpoint = n->wg_port != 0;
 
 	msgpack_pack_map(&p->pk, 4u + with_bgp + has_key + 2u * has_endpoint + n->vips.is_told +
-					 (n->share.addr_count > 0));
+					 (n->share.addr_count > 0) + (n->ephemeral_s > 0));
 	model_pack_key_bin(p, "i", from->id.b, sizeof(from->id.b));
 	model_pack_key_text(p, "n", n->name);
 	model_pack_key_addr(p, "a", &n->mesh_addr);
@@ -217,6 +217,8 @@ static void pack_node(struct model_packer *p, const struct summary_from_node *fr
 				    (n->knows_load ? SUMMARY_KNOWS_LOAD : 0) |
 				    (n->knows_edges ? SUMMARY_KNOWS_EDGES : 0) |
 				    (n->knows_shares ? SUMMARY_KNOWS_SHARES : 0));
+	if (n->ephemeral_s)
+		model_pack_key_uint(p, "e", n->ephemeral_s);
 	if (with_bgp)
 		model_pack_key_bin(p, "bg", from->bgp, from->bgp_bytes);
 	if (has_key)

@@ -50,6 +50,7 @@ static int read_node(struct mp_reader *r, struct model_prefixes *last, struct su
 		MODEL_TEXT("n", n->node.name, MODEL_REQUIRED),
 		MODEL_ADDR("a", n->node.mesh_addr, MODEL_REQUIRED),
 		MODEL_UINT("f", flags, UINT8_MAX, MODEL_REQUIRED),
+		MODEL_UINT("e", n->node.ephemeral_s, UINT32_MAX),
 		MODEL_BYTES("wk", n->node.wg_pub),
 		MODEL_ADDR("wa", n->node.wg_addr),
 		MODEL_UINT("wp", n->node.wg_port, UINT16_MAX),

@@ -5,7 +5,7 @@
 
 bool route_node_is_unheard(const struct route_node *n)
 {
-	return !n->is_removed &&
+	return route_node_counts(n) &&
 	       (n->state == GOSSIP_DEAD || (n->is_summary && n->state == GOSSIP_SUSPECT));
 }
 
@@ -14,8 +14,8 @@ struct route_count route_heard_of(const struct route_view *view)
 	struct route_count c = {0};
 
 	for (const struct route_node *n = view->node; n < view->node + view->node_count; n++) {
-		c.known += route_node_counts(n);
-		c.reached += route_node_counts(n) && !route_node_is_unheard(n);
+		c.known += route_node_votes(n);
+		c.reached += route_node_votes(n) && !route_node_is_unheard(n);
 	}
 	return c;
 }
@@ -31,7 +31,7 @@ int route_may_remove(const struct route_view *view, struct route_removal removal
 	bool misses_others = removal.unanswered;
 
 	for (const struct route_node *n = view->node; n < view->node + view->node_count; n++) {
-		if (!route_node_counts(n) ||
+		if (!route_node_votes(n) ||
 		    (removal.is_by_successor && !node_id_cmp(&n->id, &view->self)))
 			continue;
 		known++;

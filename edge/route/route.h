@@ -66,10 +66,20 @@ static inline bool route_node_is_reached(const struct route_node *n)
 {
 	return route_node_is_up(n) && !n->is_cut;
 }
+/* An ephemeral node is expected to go away. A summary does not tell dead nodes from suspect ones. */
+static inline bool route_node_has_vanished(const struct route_node *n)
+{
+	return n->node.ephemeral_s && n->state >= (n->is_summary ? GOSSIP_SUSPECT : GOSSIP_DEAD);
+}
 /* It belongs to the mesh, even if it is dead. */
 static inline bool route_node_counts(const struct route_node *n)
 {
-	return n->state != GOSSIP_LEFT && !n->is_removed;
+	return n->state != GOSSIP_LEFT && !n->is_removed && !route_node_has_vanished(n);
+}
+/* Majorities leave ephemeral nodes out, because each side of a partition stops counting those of the other. */
+static inline bool route_node_votes(const struct route_node *n)
+{
+	return route_node_counts(n) && !n->node.ephemeral_s;
 }
 /* Its flows are lost for certain. */
 static inline bool route_node_is_gone(const struct route_node *n)

@@ -43,6 +43,8 @@ enum record_scope { RECORD_OWN, RECORD_SHARED, RECORD_VOLATILE, RECORD_REFUSED }
 #define RECORD_KIND_REMOVAL                                                                        \
 	64 /* shared; key = hex node id; voids all records of that node while it stands */
 
+#define RECORD_KIND_EPOCH                                                                          \
+	124 /* shared; key = a region; written by gossip alone: gossip/core/regions/region_epoch.c */
 #define RECORD_KIND_SLOT 125  /* shared, with a value of the application: gossip/base/sweep.h */
 #define RECORD_KIND_SWEEP 126 /* shared; key = hex node id; deletes slots of that node */
 

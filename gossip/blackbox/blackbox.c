@@ -213,6 +213,7 @@ static void put_input(struct blackbox *b, const struct gossip_input *in)
 	case GOSSIP_IN_SET_GENERATION:
 	case GOSSIP_IN_SET_FORWARDER:
 	case GOSSIP_IN_SET_UNSAVED:
+	case GOSSIP_IN_SET_TENURE:
 		break;
 	}
 	if (buf && in->kind != GOSSIP_IN_LOAD_RECORD) {

@@ -170,6 +170,31 @@ bool gossip_core_set_path(struct gossip_core *c, uint64_t now_ms, const struct n
 	return true;
 }
 
+void gossip_core_set_tenure(struct gossip_core *c, uint64_t now_ms, const struct node_id *id,
+			    enum gossip_tenure tenure)
+{
+	struct member *m = member_get(c, id);
+	struct origin *o = table_origin(c, id);
+
+	core_told(c, &(struct gossip_input){.kind = GOSSIP_IN_SET_TENURE,
+					    .now_ms = now_ms,
+					    .number = tenure,
+					    .buf = id->b,
+					    .len = sizeof(id->b)});
+	if (m == c->self && tenure > GOSSIP_EPHEMERAL)
+		return;
+	c->now_ms = now_ms;
+	if (m) {
+		struct member_change change = member_set_tenure(c, m, tenure);
+
+		core_on_member(c, &change);
+	}
+	if (o && tenure == GOSSIP_FORGOTTEN)
+		table_drop_origin(c, o);
+	if (o && tenure >= GOSSIP_DORMANT)
+		region_on_departure(c);
+}
+
 void gossip_core_leave(struct gossip_core *c, uint64_t now_ms)
 {
 	core_told(c, &(struct gossip_input){.kind = GOSSIP_IN_LEAVE, .now_ms = now_ms});
@@ -254,6 +279,7 @@ void gossip_core_tick(struct gossip_core *c, uint64_t now_ms)
 	core_told(c, &(struct gossip_input){.kind = GOSSIP_IN_TICK, .now_ms = now_ms});
 	/* Probes tell whether we were frozen; a statement may be due since before it was needed. */
 	uint64_t due = suspect_deadline(c);
+	const struct rec *epoch;
 
 	c->now_ms = now_ms;
 	if (c->has_left)
@@ -275,6 +301,9 @@ void gossip_core_tick(struct gossip_core *c, uint64_t now_ms)
 	sync_tick(c);
 	tick_tombstones(c);
 	region_tick(c);
+	epoch = region_write_epoch(c);
+	if (epoch)
+		core_on_record(c, RBLOB_RECORD(epoch->blob), TABLE_LOCAL, false);
 }
 
 uint64_t gossip_core_deadline_ms(const struct gossip_core *c)
@@ -301,7 +330,7 @@ static int check_write(uint8_t kind, const char *key, size_t value_len)
 	size_t len = strnlen(key, RECORD_KEY_MAX + 1);
 
 	if (record_scope_of(kind) == RECORD_REFUSED || kind == RECORD_KIND_HEAD ||
-	    kind == RECORD_KIND_FLOOR || len == 0)
+	    kind == RECORD_KIND_FLOOR || kind == RECORD_KIND_EPOCH || len == 0)
 		return -EINVAL;
 	if (len > RECORD_KEY_MAX || value_len > RECORD_VALUE_MAX)
 		return -EMSGSIZE;

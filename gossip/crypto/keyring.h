@@ -51,6 +51,8 @@ struct keyring_config {
 		writers_sum; /* 8 bytes: who may write shared records, by this node's configuration; NULL = all */
 	/* An unsealed datagram goes out, also while keyring_recv() or keyring_tick() run. */
 	void (*send)(void *arg, const struct gossip_addr *to, const uint8_t *buf, size_t len);
+	/* Optional. Has a join token just admitted this address? Such a machine may ask although it is no member. */
+	bool (*is_invited)(void *arg, const struct gossip_addr *from);
 	/* One line for the log. */
 	void (*say)(void *arg, const char *level, const char *event, const char *fmt, va_list ap);
 	void *arg;

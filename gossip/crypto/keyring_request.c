@@ -348,6 +348,8 @@ static int on_question(struct keyring *k, uint64_t now_ms, const struct gossip_a
 	if (len != KEYRING_CLEAR_BYTES)
 		return -EBADMSG;
 	who = standing_of(k, pub);
+	if (who == STRANGER && k->cfg.is_invited && k->cfg.is_invited(k->cfg.arg, from))
+		who = KNOWN;
 	text_len = signed_bytes(k, QUESTION, pub, nonce, NULL, 0, text);
 	memcpy(proof_id.b, msg + QUESTION_ID, sizeof(proof_id.b));
 	/* Cheap before dear: a stranger without a key costs one hash, and of what is left only so many are looked at. */

@@ -6,7 +6,7 @@
 
 #include "cmd/mesh/token.h"
 
-#define INPUT_MAX 512
+#define INPUT_MAX 1600
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

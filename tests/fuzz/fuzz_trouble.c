@@ -13,7 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct model_trouble t, again;
 	uint8_t buf[RECORD_VALUE_MAX];
 	struct problem_entry e, e_again;
-	char fix[PROBLEM_TEXT_MAX];
+	char fix[PROBLEM_FIX_MAX];
 	uint32_t limit[DP_TABLES] = {0}, limit_again[DP_TABLES] = {0};
 	uint64_t nonce;
 	int len;

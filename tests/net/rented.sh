@@ -128,3 +128,11 @@ prioritize() { # MACHINE
 	pgrep -w --ns "$(<"$LAB_DIR/$1/ready")" --nslist mnt -x 'edged|wireguard-go' | xargs renice -n -15 -p
 }
 tutorial_answers() { is "$(udp_whoami client $TUTORIAL_VIP 7000)" home; }
+
+# The machine stops without a word to its peers. Its files stay.
+power_off() { # MACHINE
+	lab_in "$1" ip link set eth0 down
+	on "$1" sh -c 'touch /run/edged.stopped /run/edgefwd.stopped && systemctl kill -s KILL edged edgefwd'
+}
+peer_count() { on "$1" wg show edge0 peers | wc -l; } # MACHINE
+node_names() { on "$1" edgectl --json node list | jq -r '[.nodes[].name] | sort | join(" ")'; } # MACHINE

@@ -259,7 +259,9 @@ static bool is_shaped(const struct play *p, const struct entry *x)
 		return false;
 	if ((kind == GOSSIP_IN_PUT || kind == GOSSIP_IN_DEL) && x->e.number > UINT8_MAX)
 		return false;
-	if (kind == GOSSIP_IN_SET_PATH)
+	if (kind == GOSSIP_IN_SET_TENURE && x->e.number > GOSSIP_FORGOTTEN)
+		return false;
+	if (kind == GOSSIP_IN_SET_PATH || kind == GOSSIP_IN_SET_TENURE)
 		return x->e.buf_len == sizeof(struct node_id);
 	if (kind == GOSSIP_IN_LOAD_RECORD) {
 		memcpy(&r, x->what, sizeof(r));
@@ -322,6 +324,10 @@ static int feed(struct play *p, const struct entry *x, const struct gossip_input
 	case GOSSIP_IN_SET_PATH:
 		(void)gossip_core_set_path(p->core, in->now_ms, (const struct node_id *)in->buf,
 					   what_of(x, &path));
+		return 0;
+	case GOSSIP_IN_SET_TENURE:
+		gossip_core_set_tenure(p->core, in->now_ms, (const struct node_id *)in->buf,
+				       (enum gossip_tenure)in->number);
 		return 0;
 	case GOSSIP_IN_SET_FORWARDER:
 		gossip_core_set_forwarder(p->core, in->now_ms, in->number != 0);

@@ -141,6 +141,9 @@ static void print_step(const struct gossip_core *c, const struct blackbox_step *
 	case GOSSIP_IN_SET_PATH:
 		print_path(in);
 		return;
+	case GOSSIP_IN_SET_TENURE:
+		printf("gives a node the tenure %llu\n", (unsigned long long)in->number);
+		return;
 	case GOSSIP_IN_SET_FORWARDER:
 		puts(in->number ? "says that it forwards" : "says that it does not forward");
 		return;

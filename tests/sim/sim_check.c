@@ -53,7 +53,7 @@ static void table_check(const struct gossip_core *c)
 		standing += r->origin ? 0 : r->hash.w[0];
 		marks += r->origin ? 0 : rec_marks(r);
 		assert(r->origin || r->arrival[0] <= c->records->arrivals);
-		if (rec_is_stored(r) && !(r->origin && r->origin->is_removed))
+		if (rec_is_stored(r) && (!r->origin || origin_is_listed(r->origin)))
 			digest_add(&root, &r->hash);
 	}
 	assert(digest_eq(&root, &c->records->root));

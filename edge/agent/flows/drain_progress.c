@@ -24,7 +24,7 @@ struct progress {
 /* To a node that is cut off itself, all others look dead. */
 static bool is_gone(const struct progress *p, const struct route_node *n)
 {
-	return n->state == GOSSIP_LEFT ||
+	return n->state == GOSSIP_LEFT || route_node_has_vanished(n) ||
 	       (route_node_is_unheard(n) && p->heard.reached > 1 && !route_is_minority(p->heard));
 }
 

@@ -35,7 +35,8 @@ static int judge_answers(const struct removal *r, struct err *e)
 				       "the node is still running, because node %s hears it: stop "
 				       "its edged first, or drain it instead",
 				       n->node.name);
-		removal.unanswered += !q->has_reply && n->state == GOSSIP_ALIVE && !n->is_cut;
+		removal.unanswered += route_node_votes(n) && !q->has_reply &&
+				      n->state == GOSSIP_ALIVE && !n->is_cut;
 	}
 	return route_may_remove(&w->view, removal, e);
 }

@@ -259,11 +259,11 @@ static struct takeover_facts count_nodes(const struct agent *a, const struct gua
 	struct gossip_member m;
 
 	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
-		f.lost += route_node_counts(n) && !route_node_is_up(n) &&
+		f.lost += route_node_votes(n) && !route_node_is_up(n) &&
 			  (!g->is_witness || n->state_ms >= g->began_ms);
 		if (!is_alive(n))
 			continue;
-		f.heard++;
+		f.heard += route_node_votes(n);
 		f.rank += node_id_cmp(&n->id, &a->self) < 0 && !watch_is_old(n) &&
 			  agent_may_lease(a, &n->id);
 		f.is_behind |= gossip_core_member_get(a->core, &n->id, &m) && m.is_behind;

@@ -92,6 +92,8 @@ void agent_fwd_reply(const struct fwd_msg *request, const struct fwd_msg *reply,
 		agent_bgp_reply(a, reply);
 		return;
 	}
+	if (request->kind == FWD_RETURN)
+		return; /* edgefwd logs the result */
 	if (request->kind == FWD_GROW) {
 		grow_reply(a, request->verb, reply->status);
 		return;

@@ -66,7 +66,15 @@ struct agent_edge_drain {
 	bool is_deserted;   /* this node's region is */
 };
 
+struct agent_ephemeral {
+	bool is_due;	      /* a member's state has changed */
+	uint64_t met_ms;      /* when another member was first heard; 0 = not yet */
+	uint64_t searched_ms; /* agent.record_ms at the last search for records without a member */
+	uint64_t return_ms;   /* of the next attempt to return; 0 = none is needed */
+};
+
 struct link_state {
+	struct agent_ephemeral ephemeral;
 	struct fwd *fwd;
 	bool is_fwd_up;
 	uint32_t connections; /* made so far */
@@ -95,6 +103,10 @@ struct link_state {
 /* ---- connection.c */
 int agent_link_open(struct agent *a, struct err *e);
 void agent_link_close(struct agent *a);
+
+/* ---- ephemeral.c */
+void agent_ephemeral_update(struct agent *a); /* if it is due; not inside an event */
+void agent_ephemeral_tick(struct agent *a);
 
 /* ---- forwarder.c */
 int agent_fwd_ask(struct agent *a, struct fwd_msg *msg); /* -EAGAIN and others: not sent */

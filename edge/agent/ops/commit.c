@@ -223,7 +223,9 @@ static int record_history(struct commit *x)
 	size_t count = 0;
 	int err;
 
-	if (q->is_automatic || (c->is_ban && !q->message[0] && !q->guard_s))
+	/* The files of machines that come and go would push the operators' changes out. */
+	if (q->is_automatic || (c->is_ban && !q->message[0] && !q->guard_s) ||
+	    (c->type == HISTORY_FILES && c->agent->cfg.self.ephemeral_s))
 		return 0;
 	item = calloc(x->count + c->note_count + 1, sizeof(*item));
 	for (size_t i = 0; item && i < x->count; i++)

@@ -114,7 +114,7 @@ struct spare_keys {
 	const struct agent *agent;
 	char key[HISTORY_PARTS_MAX][HISTORY_KEY_BYTES];
 	size_t count, wanted;
-	bool takes_orphans; /* of removed nodes */
+	bool takes_orphans; /* of nodes that are removed or forgotten */
 };
 
 static bool take_key(const char *key, const struct node_id *writer, void *arg)
@@ -122,7 +122,8 @@ static bool take_key(const char *key, const struct node_id *writer, void *arg)
 	struct spare_keys *k = arg;
 
 	if (!node_id_cmp(writer, &k->agent->self) ||
-	    (k->takes_orphans && agent_is_removed(k->agent, writer)))
+	    (k->takes_orphans &&
+	     (agent_is_removed(k->agent, writer) || !agent_world_node(k->agent->world, writer))))
 		memcpy(k->key[k->count++], key, HISTORY_KEY_BYTES);
 	return k->count < k->wanted;
 }

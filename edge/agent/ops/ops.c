@@ -128,6 +128,33 @@ const char *agent_ops_del_error(int err)
 	return agent_record_error(err);
 }
 
+static void ignore_answer(int status, const char *text, void *arg)
+{
+	(void)status;
+	(void)text;
+	(void)arg;
+}
+
+int agent_shared_write(struct agent *a, uint8_t kind, const char *key, struct model_bytes value,
+		       struct err *e)
+{
+	/* The store delays a write for which no request waits. */
+	int err = agent_op_begin(a, &(struct agent_request){.cb = ignore_answer});
+
+	if (err)
+		return err_set(e, err, "out of memory");
+	err = value.len ? agent_put(a, kind, key, value.data, (int)value.len, true)
+			: agent_del(a, kind, key, true);
+	if (!err)
+		agent_op_store(a, kind, key);
+	a->is_writing = false;
+	agent_op_end(a, err, "");
+	agent_pump(a);
+	return err ? err_set(e, err, "the change cannot be written: %s",
+			     value.len ? agent_record_error(err) : agent_ops_del_error(err))
+		   : 0;
+}
+
 void agent_ops_refresh(struct agent *a)
 {
 	agent_pump(a); /* what was answered a moment ago counts */

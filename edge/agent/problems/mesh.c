@@ -124,6 +124,8 @@ static void add_backends(const struct mesh_facts *f, struct problem_list *p)
 	for (size_t i = 0; i < v->backend_count; i++) {
 		const struct agent_health_brief *brief = &f->health[i];
 
+		if (route_node_has_vanished(&v->node[v->backend[i].node_idx]))
+			continue;
 		if (brief->cause == MODEL_CAUSE_STALE && v->backend[i].backend.is_checked)
 			shortlist_insert(&unchecked, v, i);
 		if (v->backend[i].health == MODEL_HEALTH_FAILING)
@@ -148,7 +150,7 @@ static void add_nodes(const struct mesh_facts *f, enum gossip_state state, enum 
 		char text[32];
 
 		gossip_core_member_at(f->core, i, &m);
-		if (m.state != state || m.is_removed)
+		if (m.state != state || m.is_removed || (m.tenure && state != GOSSIP_HEADLESS))
 			continue;
 		if (state == GOSSIP_HEADLESS && agent_is_site_only(f->agent, m.addr.ip))
 			problem_add(p, PROBLEM_LINK_SILENT, PROBLEM_OF(.node = m.name),

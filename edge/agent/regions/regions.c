@@ -151,6 +151,7 @@ bool agent_region_is_gone(const struct agent *a, const char *name)
 			continue;
 		for (size_t k = 0; k < r->summary->node_count; k++)
 			if (!agent_is_removed(a, &r->summary->node[k].id) &&
+			    !r->summary->node[k].node.ephemeral_s &&
 			    !has_moved(a, r, &r->summary->node[k].id))
 				return false;
 		return true;

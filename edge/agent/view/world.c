@@ -56,6 +56,7 @@ void agent_fill_node(const struct agent *a, const struct gossip_member *m, struc
 	snprintf(n->node.region, sizeof(n->node.region), "%s", m->region);
 	memcpy(n->node.mesh_addr.b, m->addr.ip, sizeof(n->node.mesh_addr.b));
 	n->node.has_forwarder = m->has_forwarder;
+	n->node.ephemeral_s = m->tenure ? MODEL_EPHEMERAL_S : 0;
 }
 
 static void mark_drained(struct agent *a, struct world *w)

@@ -408,11 +408,15 @@ void suspect_tick(struct gossip_core *c)
 	if (c->now_ms >= c->detector->scan_next_ms)
 		scan(c);
 	if (c->now_ms >= c->detector->retry_next_ms) {
-		m = member_next_in(c, GOSSIP_DEAD, &c->detector->retry_at[0]);
-		if (m)
-			probe_once(c, m);
+		/* Dormant members take turns of their own, so that they do not delay the end of a partition. */
+		for (int is_dormant = 0; is_dormant < 2; is_dormant++) {
+			m = member_next_in(c, GOSSIP_DEAD, is_dormant,
+					   &c->detector->retry_at[is_dormant ? 2 : 0]);
+			if (m)
+				probe_once(c, m);
+		}
 		/* Of whom we have the word of others, that may be long out of date. */
-		m = member_next_in(c, GOSSIP_HEADLESS, &c->detector->retry_at[1]);
+		m = member_next_in(c, GOSSIP_HEADLESS, false, &c->detector->retry_at[1]);
 		if (m && m->path.is_silent)
 			probe_burst(c, m);
 		else if (m)

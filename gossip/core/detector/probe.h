@@ -63,7 +63,7 @@ struct detector {
 	struct probe probe[PROBES_MAX];
 	size_t probe_top; /* from here on all are free */
 	uint64_t probe_next_ms, scan_next_ms, retry_next_ms;
-	size_t retry_at[2]; /* in the ring: which of the dead, of the headless, is tried next */
+	size_t retry_at[3]; /* in the ring: which of the dead, of the headless, is tried next */
 	unsigned int probe_count;
 	unsigned int health;	/* Lifeguard's: 0 is well */
 	uint64_t unanswered_ms; /* the first of our probes since any had an answer, 0 = none */

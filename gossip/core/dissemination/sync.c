@@ -149,7 +149,7 @@ static struct origin **sorted_origins(const struct gossip_core *c, const struct 
 		return NULL;
 	HASH_ITER(hh, c->records->origins, o, next)
 	{
-		if (o->rec_count > 0 && !o->is_removed && node_id_cmp(&o->id, lo) >= 0 &&
+		if (o->rec_count > 0 && origin_is_listed(o) && node_id_cmp(&o->id, lo) >= 0 &&
 		    node_id_cmp(&o->id, hi) <= 0)
 			list[n++] = o;
 	}
@@ -195,7 +195,7 @@ static void send_page(struct gossip_core *c, struct member *to, const struct pag
 				      .generation = m->card.generation,
 				      .incarnation = m->card.incarnation};
 
-		if (m->has_card)
+		if (member_is_listed(m))
 			(void)wire_add_seen(&o, &s); /* pages are cut to fit */
 	}
 	wire_list_end(&o);
@@ -275,7 +275,7 @@ static void node_sums(const struct gossip_core *c, uint64_t sum[WIRE_BUCKETS])
 		sum[c->members->ring[i]->id.b[0]] += c->members->ring[i]->card_hash;
 	HASH_ITER(hh, c->records->origins, o, next)
 	{
-		if (o->rec_count > 0 && !o->is_removed)
+		if (o->rec_count > 0 && origin_is_listed(o))
 			sum[o->id.b[0]] += o->sum.w[0];
 	}
 }

@@ -113,7 +113,8 @@ static void answer_members(struct sync_run *run, const struct wire_msg *msg)
 	}
 	for (size_t i = 0; i < c->members->ring_count; i++) {
 		m = c->members->ring[i];
-		if (m->mark == mark || !m->has_card || node_id_cmp(&m->id, &msg->range_lo) < 0 ||
+		if (m->mark == mark || !member_is_listed(m) ||
+		    node_id_cmp(&m->id, &msg->range_lo) < 0 ||
 		    node_id_cmp(&m->id, &msg->range_hi) > 0)
 			continue;
 		if (!add_card(run, m))
@@ -334,7 +335,7 @@ static struct origin *answer_own(struct sync_run *run, const struct wire_msg *ms
 	struct wire_origin w, said = {.id = run->to->id};
 	struct wire_list l = msg->origins;
 
-	if (!o || o->is_removed || !o->rec_count || !is_in_range(msg, &o->id))
+	if (!o || !origin_is_listed(o) || !o->rec_count || !is_in_range(msg, &o->id))
 		return NULL;
 	while (wire_next_origin(&l, &w))
 		if (!node_id_cmp(&w.id, &o->id))
@@ -356,14 +357,14 @@ static void answer_origins(struct sync_run *run, const struct wire_msg *msg)
 		o = table_origin(c, &w.id);
 		if (!o && !table_is_removed(c, &w.id))
 			run->to->lag.ahead++;
-		if (!o || o->is_removed || o == answered)
+		if (!o || !origin_is_listed(o) || o == answered)
 			continue;
 		o->mark = mark;
 		answer_origin(run, o, &w);
 	}
 	HASH_ITER(hh, c->records->origins, o, next)
 	{
-		if (o->mark == mark || o == answered || o->is_removed || o->rec_count == 0 ||
+		if (o->mark == mark || o == answered || !origin_is_listed(o) || o->rec_count == 0 ||
 		    !is_in_range(msg, &o->id))
 			continue;
 		w = (struct wire_origin){.id = o->id};

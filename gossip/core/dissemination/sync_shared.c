@@ -28,6 +28,8 @@ static void keys_begin(struct gossip_core *c, struct wire_out *o, const uint8_t 
 	wire_put_mask(o, mask);
 	if (is_reply)
 		wire_put_flags(o, WIRE_F_REPLY);
+	if (shared_floor_to_tell(c))
+		wire_put_floor(o, shared_floor_to_tell(c));
 	wire_list_begin(o, WIRE_K_KEYS);
 }
 
@@ -129,14 +131,38 @@ static void mark_known(struct gossip_core *c, const struct wire_msg *msg, uint32
 	}
 }
 
+/* Drops the records that the peer lacks because they were deleted while this node was away. */
+static void drop_deleted(struct gossip_core *c, const struct wire_msg *msg)
+{
+	uint32_t mark = ++c->records->touch;
+	struct wire_list l = msg->keys;
+	struct wire_shared_key k;
+	struct rec *r, *next;
+
+	while (wire_next_key(&l, &k))
+		if (record_scope_of(k.kind) == RECORD_SHARED &&
+		    (r = table_find(c, &k.writer, k.kind, k.key, k.key_len)))
+			r->touch = mark;
+	for (unsigned int bucket = 0; bucket < WIRE_BUCKETS; bucket++)
+		for (r = TAILQ_FIRST(&c->records->shared[bucket]); r; r = next) {
+			next = TAILQ_NEXT(r, of_origin);
+			if (in_mask(msg->mask, bucket) && r->touch != mark &&
+			    shared_may_be_deleted(c, r, msg->floor))
+				table_drop(c, r);
+		}
+}
+
 void shared_on_keys(struct gossip_core *c, struct member *from, const struct wire_msg *msg)
 {
 	uint8_t same[WIRE_MASK_BYTES];
-	uint32_t mark = ++c->records->touch;
 	struct sync_run run;
+	uint32_t mark;
 
 	if (!msg->mask)
 		return;
+	if (c->self->tenure == GOSSIP_EPHEMERAL)
+		drop_deleted(c, msg);
+	mark = ++c->records->touch;
 	mark_known(c, msg, mark, same);
 	sync_lag_begin(c, from);
 	sync_run_begin(&run, c, from);

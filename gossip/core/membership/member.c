@@ -64,7 +64,7 @@ static uint64_t hash_card(const struct member *m)
 	uint64_t h = 0;
 	uint8_t left = m->card.is_left;
 
-	if (!m->has_card)
+	if (!member_is_listed(m))
 		return 0;
 	core_fnv(&h, m->id.b, sizeof(m->id.b));
 	core_fnv(&h, &m->card.generation, sizeof(m->card.generation));
@@ -189,6 +189,22 @@ static struct member *add(struct gossip_core *c, const struct node_id *id, bool 
 	c->members->ring_count++;
 	HASH_ADD(hh, c->members->by_id, id, sizeof(m->id), m);
 	return m;
+}
+
+struct member_change member_set_tenure(struct gossip_core *c, struct member *m,
+				       enum gossip_tenure tenure)
+{
+	c->members->changes++;
+	if (tenure == GOSSIP_FORGOTTEN) {
+		version_discount(c, m);
+		drop(c, m);
+		return (struct member_change){.evicted = m};
+	}
+	m->tenure = tenure;
+	c->members->digest -= m->card_hash;
+	m->card_hash = hash_card(m);
+	c->members->digest += m->card_hash;
+	return (struct member_change){.result = CARD_STORED, .m = m};
 }
 
 /* State without a word to anyone. */

@@ -38,7 +38,7 @@ struct reach_path {	      /* of a member */
 	bool names_us; /* its row has trouble with us */
 };
 
-/* Members live until the core is freed, so pointers to them stay good, unless a full table evicts one (struct member_change). */
+/* Members live until the core is freed, so pointers to them stay good, unless one is forgotten or evicted (struct member_change). */
 struct member {
 	UT_hash_handle hh;
 	struct node_id id;
@@ -50,6 +50,7 @@ struct member {
 	bool is_refused; /* it has a newer card, whose versions don't fit (protocol_version.h) */
 	bool has_other_mode; /* of regions: what it has is not comparable */
 	enum gossip_state state;
+	enum gossip_tenure tenure;
 	uint64_t since_ms, heard_ms, data_heard_ms, conflict_ms;
 	uint32_t rtt_us, rtt_var_us;
 	struct news news;
@@ -133,6 +134,12 @@ struct member *member_get(const struct gossip_core *c, const struct node_id *id)
 struct member *member_by_addr(const struct gossip_core *c, const struct gossip_addr *addr);
 bool member_is_at(const struct member *m, const struct gossip_addr *addr);
 
+/* Its card counts in the digest, and goes to the nodes that lack it. */
+static inline bool member_is_listed(const struct member *m)
+{
+	return m->has_card && m->tenure != GOSSIP_DORMANT;
+}
+
 /* With region summaries: nodes of this region are not members. */
 bool member_is_foreign(const struct gossip_core *c, const char *region);
 
@@ -160,6 +167,9 @@ struct member_change {
  * news of its owner's death brings nobody back to life. */
 struct member_change member_offer_card(struct gossip_core *c, const struct wire_card *card,
 				       const struct wire_list *votes);
+/* GOSSIP_FORGOTTEN evicts the member. */
+struct member_change member_set_tenure(struct gossip_core *c, struct member *m,
+				       enum gossip_tenure tenure);
 /* Tells the caller and the mesh of a new member. */
 void member_announce(struct gossip_core *c, struct member *m);
 /* Make and sign our card anew; `is_bump`: with the next incarnation. Everyone will hear. */
@@ -199,7 +209,8 @@ struct member *member_random_alive(struct gossip_core *c, const struct member *n
 struct member *member_neighbour(const struct gossip_core *c, const struct member *m, bool is_before,
 				const struct member *not1);
 /* One after the other, so that none waits for long; NULL: none is in that state. */
-struct member *member_next_in(struct gossip_core *c, enum gossip_state state, size_t *cursor);
+struct member *member_next_in(struct gossip_core *c, enum gossip_state state, bool is_dormant,
+			      size_t *cursor);
 /* Addresses of all others alive, at most `max`: those around `m` on the ring then, or random ones if it is NULL. */
 size_t member_live_addrs(struct gossip_core *c, const struct member *m,
 			 struct gossip_addr *ret_addrs, size_t max);

@@ -71,14 +71,15 @@ struct member *member_neighbour(const struct gossip_core *c, const struct member
 	return NULL;
 }
 
-struct member *member_next_in(struct gossip_core *c, enum gossip_state state, size_t *cursor)
+struct member *member_next_in(struct gossip_core *c, enum gossip_state state, bool is_dormant,
+			      size_t *cursor)
 {
 	if (c->members->state_count[state] == 0)
 		return NULL;
 	for (size_t i = 0; i < c->members->ring_count; i++) {
 		struct member *m = c->members->ring[(*cursor)++ % c->members->ring_count];
 
-		if (m->state == state && !m->is_self)
+		if (m->state == state && !m->is_self && (m->tenure == GOSSIP_DORMANT) == is_dormant)
 			return m;
 	}
 	return NULL;
@@ -123,6 +124,7 @@ void member_export(const struct gossip_core *c, const struct member *m,
 	ret_member->data_heard_ms = m->data_heard_ms;
 	ret_member->rtt_us = m->rtt_us;
 	ret_member->incarnation = m->card.incarnation;
+	ret_member->tenure = m->tenure;
 	ret_member->is_self = m->is_self;
 	ret_member->is_removed = m->is_removed;
 	ret_member->is_behind = since && c->now_ms >= since + DIGEST_DIFFERS_MS;

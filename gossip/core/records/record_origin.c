@@ -217,6 +217,8 @@ void table_loaded(struct gossip_core *c)
 		else if (o->head && !has_older(o))
 			o->is_closed = true;
 	}
+	c->records->agreed_floor = c->records->floor;
+	c->records->agreed_arrivals = c->records->arrivals;
 	c->records->is_loaded = true;
 }
 

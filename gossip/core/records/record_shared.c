@@ -206,6 +206,7 @@ static void take_floor(struct gossip_core *c, const struct floor *f)
 	if (f->to > c->records->floor) {
 		c->records->floor = f->to;
 		c->records->floor_rose_ms = c->now_ms;
+		c->records->is_floor_heard = c->records->is_loaded;
 	}
 	while (i < c->records->rec_count) {
 		struct rec *r = c->records->recs[i];
@@ -268,6 +269,23 @@ void shared_confirm(struct gossip_core *c, struct member *m)
 	m->has_arrival = c->records->arrivals;
 	m->has_top = c->records->shared_top;
 	m->has_life = origin_life(c, &m->id);
+	if (m->tenure != GOSSIP_PERMANENT)
+		return;
+	c->records->agreed_floor = c->records->floor;
+	c->records->agreed_arrivals = c->records->arrivals;
+}
+
+/* A new node may have the floor before it has the records. */
+uint64_t shared_floor_to_tell(const struct gossip_core *c)
+{
+	return c->records->has_agreed || !c->records->is_floor_heard ? c->records->floor : 0;
+}
+
+/* No floor waits for an ephemeral node that is away, so it may have missed the tombstones. What it took while it was away is new. */
+bool shared_may_be_deleted(const struct gossip_core *c, const struct rec *r, uint64_t peer_floor)
+{
+	return c->self->tenure == GOSSIP_EPHEMERAL && peer_floor > c->records->agreed_floor &&
+	       r->blob->seq <= peer_floor && r->arrival[0] <= c->records->agreed_arrivals;
 }
 
 /* Who had our records the longest time ago, of members and of all who ever wrote a record; NULL: there is no other. */
@@ -291,7 +309,7 @@ const struct node_id *shared_held_by_members(const struct gossip_core *c,
 		bool is_same = m->has_life == origin_life(c, &m->id);
 		struct shared_held has = {is_same ? m->has_arrival : 0, is_same ? m->has_top : 0};
 
-		if (m->is_self || m->is_removed)
+		if (m->is_self || m->is_removed || m->tenure == GOSSIP_DORMANT)
 			continue;
 		if (!last || has.arrival < ret_held->arrival)
 			last = &m->id;
@@ -352,12 +370,20 @@ static bool is_floor_known(const struct gossip_core *c, const struct shared_held
 	return true;
 }
 
+/* A floor record stays when its writer has gone, so permanent nodes come first. */
 static bool is_lowest_alive(const struct gossip_core *c)
 {
-	for (size_t i = 0; i < c->members->ring_count && !c->members->ring[i]->is_self; i++)
-		if (c->members->ring[i]->state == GOSSIP_ALIVE && !c->members->ring[i]->is_removed)
-			return false;
-	return true;
+	const struct member *lowest = c->self;
+
+	for (size_t i = c->members->ring_count; i-- > 0;) {
+		const struct member *m = c->members->ring[i];
+
+		if (m->state == GOSSIP_ALIVE && !m->is_removed &&
+		    (m->tenure < lowest->tenure ||
+		     (m->tenure == lowest->tenure && node_id_cmp(&m->id, &lowest->id) < 0)))
+			lowest = m;
+	}
+	return lowest == c->self;
 }
 
 /* A node that has other regions may have no member to agree with: those regions name its members to it. */

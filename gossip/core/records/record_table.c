@@ -53,6 +53,11 @@ struct origin *table_origin(const struct gossip_core *c, const struct node_id *i
 	return o;
 }
 
+static bool is_dormant(const struct member *m)
+{
+	return m && m->tenure == GOSSIP_DORMANT;
+}
+
 static struct origin *origin_add(struct gossip_core *c, const struct node_id *id)
 {
 	struct origin *o;
@@ -63,6 +68,7 @@ static struct origin *origin_add(struct gossip_core *c, const struct node_id *id
 	if (!o)
 		return NULL;
 	o->id = *id;
+	o->is_dormant = is_dormant(member_get(c, id));
 	TAILQ_INIT(&o->recs);
 	HASH_ADD(hh, c->records->origins, id, sizeof(o->id), o);
 	return o;
@@ -114,7 +120,7 @@ uint64_t origin_share(const struct gossip_core *c, const struct origin *o)
 {
 	uint64_t h = 0, life = origin_life(c, &o->id);
 
-	if (o->is_removed || o->stored_count == 0)
+	if (!origin_is_listed(o) || o->stored_count == 0)
 		return 0;
 	core_fnv(&h, o->id.b, sizeof(o->id.b));
 	core_fnv(&h, &life, sizeof(life));
@@ -133,6 +139,11 @@ void table_note_member(struct gossip_core *c, const struct node_id *id)
 	struct origin *o = table_origin(c, id);
 	struct member *m = member_get(c, id);
 
+	if (o && o->is_dormant != is_dormant(m)) {
+		o->is_dormant = !o->is_dormant;
+		(o->is_dormant ? digest_sub : digest_add)(&c->records->root, &o->sum);
+		c->records->changes++;
+	}
 	if (o)
 		origin_standing(c, o);
 	if (m)
@@ -175,7 +186,7 @@ static void sums_change(struct gossip_core *c, struct rec *r, bool is_added)
 		op(&o->gsum, &r->hash);
 	if (rec_is_collected(r, o->gone_to))
 		op(&o->gone, &r->hash);
-	if (!o->is_removed)
+	if (origin_is_listed(o))
 		op(&c->records->root, &r->hash);
 }
 

@@ -90,6 +90,10 @@ bool shared_is_collected(const struct gossip_core *c, const struct record *r, co
 bool shared_is_sane(const struct record *r);
 /* It has the very shared records that we have. */
 void shared_confirm(struct gossip_core *c, struct member *m);
+/* The floor up to which a record that this node lacks has been deleted; 0 if that is not certain. */
+uint64_t shared_floor_to_tell(const struct gossip_core *c);
+/* A peer with this floor lacks `r`. Must this node drop the record instead of sending it? */
+bool shared_may_be_deleted(const struct gossip_core *c, const struct rec *r, uint64_t peer_floor);
 /* What all members of this region hold. Returns the member that holds least; NULL: there is no other node. */
 const struct node_id *shared_held_by_members(const struct gossip_core *c,
 					     struct shared_held *ret_held);

@@ -83,6 +83,7 @@ struct origin {
 	/* The generation before, and how far it was counted: what was deleted there stays so until the new one is whole. */
 	uint64_t former, former_watermark;
 	bool is_removed; /* only ever true for ourselves: not part of the digest, not in force */
+	bool is_dormant; /* as its member is */
 	struct rec *head;
 	struct digest sum;  /* all stored-scope records held */
 	struct digest gsum; /* those of `generation`, without the head */
@@ -100,6 +101,12 @@ struct origin {
 	TAILQ_ENTRY(origin) changed;
 };
 TAILQ_HEAD(origin_list, origin);
+
+/* Its records count in the digests, and go to the nodes that lack them. */
+static inline bool origin_is_listed(const struct origin *o)
+{
+	return !o->is_removed && !o->is_dormant;
+}
 
 struct records {
 	struct rec *table;
@@ -125,6 +132,9 @@ struct records {
 	uint64_t floor; /* of shared tombstones; floor_ms: when to look again */
 	uint64_t floor_ms;
 	uint64_t floor_rose_ms; /* 0: not in this run */
+	/* The floor, and the count of arrivals, when this node last had the same shared records as a permanent node. */
+	uint64_t agreed_floor, agreed_arrivals;
+	bool is_floor_heard; /* the floor has risen since the store was loaded */
 	size_t shared_tombstones;
 	uint32_t touch;
 	size_t own_tombstones;

@@ -111,7 +111,7 @@ void region_drained(struct gossip_core *c)
 	v.marks = c->records->shared_marks;
 	HASH_ITER(hh, c->records->origins, o, next)
 	{
-		if (o->stored_count == 0 || o->is_removed)
+		if (o->stored_count == 0 || !origin_is_listed(o))
 			continue;
 		/* table_loaded() will drop this writer of another region, and the version must not fall. */
 		if (!c->records->is_loaded && !member_get(c, &o->id))

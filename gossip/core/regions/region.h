@@ -7,6 +7,7 @@
  * region_messages.c   messages between regions, and what they bring
  * region_values.c     values in chunks, asked for and passed on; lists compared within a region
  * region_detour.c     news of a region that only a third region reaches
+ * region_epoch.c      keeps the version of this region's summary rising when ephemeral nodes go
  * region_receipts.c   which shared records all members of another region hold
  * region_schedule.c   when what is due; shared records on their way to other regions
  *
@@ -124,7 +125,14 @@ struct regions {
 	struct region *r[GOSSIP_REGIONS_MAX]; /* own first, then by name */
 	size_t count;
 	struct gossip_version drained; /* of what the caller was told by events */
-	uint64_t removal_top;
+	uint64_t removal_top; /* the highest counter of a removal, or of this region's epoch */
+	struct {
+		bool is_due;
+		bool has_departure; /* since the last epoch that answered `outdone_ms` */
+		bool has_answered;  /* in this run */
+		uint64_t
+			outdone_ms; /* since when other regions hold a higher version of our summary; 0: they don't */
+	} epoch;
 	bool is_push_due; /* our value goes out */
 	uint64_t pushed_ms;
 	uint64_t records_seen; /* records.changes when `drained` was summed up */
@@ -240,6 +248,15 @@ void region_on_detour(struct gossip_core *c, const struct region_slot *from,
 		      const struct wire_msg *msg);
 /* gossip_region.cut_from */
 uint64_t region_cuts(const struct gossip_core *c, const struct region *r);
+
+/* region_epoch.c */
+/* A writer of this region has become dormant or is forgotten. Also in flat mode. */
+void region_on_departure(struct gossip_core *c);
+/* Another region holds this version of our summary. */
+void region_on_own_version(struct gossip_core *c, const struct gossip_version *held);
+/* Returns the new epoch record, or NULL if none is due. Also in flat mode. */
+const struct rec *region_write_epoch(struct gossip_core *c);
+bool region_is_own_epoch(const struct gossip_core *c, const struct record *r);
 
 /* region_receipts.c */
 /* Into a message for `s`, which may be NULL. */

@@ -237,7 +237,8 @@ void region_note_record(struct gossip_core *c, const struct record *r)
 {
 	if (r->kind == REGION_KIND || r->kind == RECORD_KIND_REMOVAL)
 		c->regions->is_dirty = true;
-	if (r->kind == RECORD_KIND_REMOVAL && r->seq > c->regions->removal_top)
+	if ((r->kind == RECORD_KIND_REMOVAL || region_is_own_epoch(c, r)) &&
+	    r->seq > c->regions->removal_top)
 		c->regions->removal_top = r->seq;
 }
 

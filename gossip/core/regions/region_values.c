@@ -164,8 +164,12 @@ void region_on_entry(struct gossip_core *c, const struct wire_region *x, const s
 	struct region *r;
 	bool is_same;
 
-	if (!has_version(x) || !member_is_foreign(c, x->name))
+	if (!has_version(x))
 		return;
+	if (!member_is_foreign(c, x->name)) {
+		region_on_own_version(c, &x->version);
+		return;
+	}
 	r = region_get(c, x->name);
 	if (!r || (r->value && gossip_version_cmp(&x->version, &r->version) <= 0))
 		return;

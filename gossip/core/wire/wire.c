@@ -354,7 +354,7 @@ static int read_field(struct mp_reader *r, uint64_t key, struct wire_msg *m)
 {
 	uint64_t v;
 
-	if (key > WIRE_K_RECEIPT)
+	if (key > WIRE_K_FLOOR)
 		return mp_skip(r);
 	switch ((enum wire_key)key) {
 	case WIRE_K_VERSION:
@@ -403,6 +403,8 @@ static int read_field(struct mp_reader *r, uint64_t key, struct wire_msg *m)
 		return read_summary(r, m);
 	case WIRE_K_RECEIPT:
 		return read_receipt(r, m);
+	case WIRE_K_FLOOR:
+		return mp_read_uint(r, RECORD_SEQ_MAX, &m->floor);
 	case WIRE_K_SUMS:
 		return read_fixed(r, WIRE_BUCKETS * WIRE_BUCKET_BYTES, &m->sums);
 	}

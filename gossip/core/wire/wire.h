@@ -55,6 +55,7 @@ enum wire_key {
 	WIRE_K_SUMMARY = 17,
 	WIRE_K_SUMS = 20,
 	WIRE_K_RECEIPT = 22,
+	WIRE_K_FLOOR = 23,
 };
 
 enum wire_flag {
@@ -187,6 +188,7 @@ struct wire_msg {
 	struct wire_list cards, votes, records, seen, origins, deltas, keys, regions;
 	struct wire_summary summary;
 	struct wire_receipt receipt;
+	uint64_t floor;		/* of the sender, beside its keys; 0 = none */
 	const uint8_t *buckets; /* WIRE_BUCKETS * WIRE_BUCKET_BYTES, or NULL */
 	const uint8_t *mask;	/* WIRE_MASK_BYTES, or NULL */
 	const uint8_t *sums;	/* WIRE_BUCKETS * WIRE_BUCKET_BYTES, or NULL */
@@ -233,6 +235,7 @@ void wire_put_flags(struct wire_out *o, unsigned int flags);
 void wire_put_range(struct wire_out *o, const struct node_id *lo, const struct node_id *hi);
 void wire_put_buckets(struct wire_out *o, const uint8_t *buckets);
 void wire_put_sums(struct wire_out *o, const uint8_t *sums);
+void wire_put_floor(struct wire_out *o, uint64_t floor);
 void wire_put_receipt(struct wire_out *o, const struct wire_receipt *w);
 /* The mask may be written again later, while a message is still open. */
 void wire_put_mask(struct wire_out *o, const uint8_t *mask);

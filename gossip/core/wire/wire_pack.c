@@ -172,6 +172,12 @@ void wire_put_receipt(struct wire_out *o, const struct wire_receipt *w)
 	mark_out(o, &w->receipt);
 }
 
+void wire_put_floor(struct wire_out *o, uint64_t floor)
+{
+	field(o, WIRE_K_FLOOR);
+	num(o, floor);
+}
+
 void wire_put_mask(struct wire_out *o, const uint8_t *mask)
 {
 	field(o, WIRE_K_MASK);

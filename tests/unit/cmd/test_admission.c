@@ -37,6 +37,7 @@ static const struct admission_node nodes[] = {
 	 .endpoint_port = 1},
 	{.id = {{3}}, .name = "left", .state = GOSSIP_LEFT},
 	{.id = {{4}}, .name = "removed", .state = GOSSIP_DEAD, .is_removed = true},
+	{.id = {{5}}, .name = "vanished", .state = GOSSIP_DEAD, .is_ephemeral = true},
 };
 static struct admission admission;
 static struct admission_mesh mesh;
@@ -137,7 +138,7 @@ static void refuses_damage(struct ip_addr inviter)
 	struct err e;
 
 	assert_int_equal(mesh_token_read(OLD_TOKEN, &t, NULL), 0);
-	t.addr = inviter;
+	t.inviter.addr = inviter;
 	mesh_token_finish(&t);
 	mesh_token_write(&t, good);
 	assert_int_equal(mesh_token_read(good, &t, NULL), 0);
@@ -297,13 +298,13 @@ static void test_token_when_it_has_a_name_then_read_only_if_intact(void **state)
 
 	(void)state;
 	assert_int_equal(mesh_token_read(OLD_TOKEN, &t, NULL), 0);
-	memset(t.endpoint_name, 'a', ENDPOINT_NAME_MAX - 1);
-	t.endpoint_name[50] = '.';
+	memset(t.inviter.endpoint_name, 'a', ENDPOINT_NAME_MAX - 1);
+	t.inviter.endpoint_name[50] = '.';
 	t.is_reverse = true;
 	mesh_token_finish(&t);
 	mesh_token_write(&t, text);
 	assert_int_equal(mesh_token_read(text, &read, NULL), 0);
-	assert_string_equal(read.endpoint_name, t.endpoint_name);
+	assert_string_equal(read.inviter.endpoint_name, t.inviter.endpoint_name);
 	assert_true(read.is_reverse);
 	for (size_t i = 0; text[i]; i++) {
 		char was = text[i];
@@ -314,6 +315,63 @@ static void test_token_when_it_has_a_name_then_read_only_if_intact(void **state)
 		}
 		text[i] = was;
 	}
+}
+
+static void test_token_when_for_a_fleet_then_all_inviters_are_read_and_summed(void **state)
+{
+	char text[MESH_TOKEN_TEXT];
+	struct mesh_token t, read;
+
+	(void)state;
+	assert_int_equal(mesh_token_read(OLD_TOKEN, &t, NULL), 0);
+	memset(t.inviter.endpoint_name, 'a', ENDPOINT_NAME_MAX - 1);
+	t.inviter.endpoint_name[50] = '.';
+	for (t.is_fleet = true; t.other_count < COUNT(t.other); t.other_count++) {
+		t.other[t.other_count] = t.inviter;
+		t.other[t.other_count].addr.b[15] = (uint8_t)(100 + t.other_count);
+	}
+	mesh_token_finish(&t);
+	mesh_token_write(&t, text);
+	assert_int_equal(mesh_token_read(text, &read, NULL), 0);
+	assert_int_equal(read.other_count, MODEL_INVITERS_MAX - 1);
+	assert_memory_equal(read.other, t.other, sizeof(t.other));
+	assert_true(mesh_token_names(&read, &(struct ip_addr)ADDR(106)));
+	assert_false(mesh_token_names(&read, &(struct ip_addr)ADDR(107)));
+	for (size_t i = 0; text[i]; i++) {
+		char was = text[i];
+
+		text[i] = was == 'A' ? 'B' : 'A';
+		assert_true(mesh_token_read(text, &read, NULL) < 0);
+		text[i] = 0;
+		assert_true(mesh_token_read(text, &read, NULL) < 0);
+		text[i] = was;
+	}
+}
+
+static void test_return_when_asked_then_only_the_own_address_in_the_mesh(void **state)
+{
+	struct mesh_question q = {.wg_pub = {20}, .id = {{9}}, .former_addr = ADDR(77)};
+	uint32_t left = admission.token[0].left;
+
+	(void)state;
+	assert_int_equal(request(0, q), MESH_ADMITTED);
+	assert_true(ip_equal(&answer.addr, &q.former_addr));
+	q.is_behind_nat = true; /* another attempt replaces the first */
+	assert_int_equal(request(0, q), MESH_ADMITTED);
+	assert_int_equal(admission.token[0].left, left);
+	q.wg_pub[0]++;
+	assert_int_equal(request(0, q), MESH_KEY_UNFIT);
+	q.former_addr.b[3] = 1;
+	assert_int_equal(request(0, q), MESH_OTHER_CLUSTER);
+	q = (struct mesh_question){.wg_pub = {30}, .id = {{4}}, .former_addr = ADDR(78)};
+	assert_int_equal(request(0, q), MESH_REMOVED);
+}
+
+static void test_name_when_an_ephemeral_node_has_vanished_then_free(void **state)
+{
+	(void)state;
+	assert_int_equal(request(0, (struct mesh_question){.wg_pub = {20}, .name = "vanished"}),
+			 MESH_ADMITTED);
 }
 
 static void test_replace_when_the_node_runs_then_refused(void **state)
@@ -369,6 +427,9 @@ int main(void)
 		T(test_name_when_another_machine_is_joining_with_it_then_refused),
 		T(test_token_when_used_up_then_only_a_retransmission_gets_the_key),
 		T(test_token_when_it_has_a_name_then_read_only_if_intact),
+		T(test_token_when_for_a_fleet_then_all_inviters_are_read_and_summed),
+		T(test_return_when_asked_then_only_the_own_address_in_the_mesh),
+		T(test_name_when_an_ephemeral_node_has_vanished_then_free),
 		T(test_replace_when_the_node_runs_then_refused),
 		T(test_token_when_reverse_then_its_endpoint_survives_a_restart),
 		T(test_endpoint_when_mistyped_then_not_taken_for_a_name),

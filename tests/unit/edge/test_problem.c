@@ -190,7 +190,7 @@ static void test_fix_when_shown_then_it_has_names_and_no_placeholder(void **stat
 {
 	static const char *const placeholder[] = {"{", "}", "SERVICE", "NODE", "NAME", "ADDRESS"};
 	struct problem_entry e = {.service = "web", .node = "fra-1"};
-	char fix[PROBLEM_TEXT_MAX];
+	char fix[PROBLEM_FIX_MAX];
 
 	(void)state;
 	for (e.id = 0; e.id < PROBLEM_COUNT; e.id++) {
@@ -201,8 +201,9 @@ static void test_fix_when_shown_then_it_has_names_and_no_placeholder(void **stat
 	e.id = PROBLEM_VIP_RESERVED;
 	assert_null(strstr(problem_fix(&e, fix), "node rm"));
 	snprintf(e.peer, sizeof(e.peer), "fra-2");
-	assert_non_null(strstr(problem_fix(&e, fix),
-			       ". If fra-2 is gone for good, run `edgectl node rm fra-2`."));
+	assert_non_null(
+		strstr(problem_fix(&e, fix), ". If fra-2 is lost, run `edgectl mesh invite "
+					     "--replace fra-2`, or `edgectl node rm fra-2`"));
 }
 
 static void put_row(FILE *f, enum problem problem, const char *meaning)

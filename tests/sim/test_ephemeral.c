@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Ephemeral nodes become dormant, are forgotten at different times, and return. The test takes the agent's decisions. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "gossip/core/regions/region.h"
+#include "tests/sim/sim_cluster.h"
+
+#define NODES 9
+#define LIMIT_MS 90000
+#define DELETIONS (2 * CORE_TOMBSTONES_MAX)
+
+static bool is_ephemeral[NODES];
+
+static void set_tenure(struct sim *s, size_t at, size_t of, enum gossip_tenure tenure)
+{
+	gossip_core_set_tenure(s->node[at].core, sim_clock(s, &s->node[at]), &s->node[of].id,
+			       tenure);
+	sim_pump(s, at);
+}
+
+static void update_tenures(struct sim *s)
+{
+	struct gossip_member m;
+
+	for (size_t at = 0; at < NODES; at++)
+		for (size_t of = 0; of < NODES && s->node[at].life == SIM_UP; of++) {
+			if (!is_ephemeral[of] ||
+			    !gossip_core_member_get(s->node[at].core, &s->node[of].id, &m))
+				continue;
+			enum gossip_tenure tenure =
+				m.state >= GOSSIP_DEAD ? GOSSIP_DORMANT : GOSSIP_EPHEMERAL;
+
+			if (m.tenure != tenure)
+				set_tenure(s, at, of, tenure);
+		}
+}
+
+static void run(struct sim *s, uint64_t ms)
+{
+	for (uint64_t end_ms = s->now_ms + ms; s->now_ms < end_ms; sim_run(s, 100))
+		update_tenures(s);
+}
+
+static void converge(struct sim *s)
+{
+	uint64_t end_ms = s->now_ms + LIMIT_MS;
+
+	do {
+		run(s, 100);
+		assert_true(s->now_ms < end_ms);
+	} while (!(s->cfg.has_regions ? sim_regions_are_one : sim_is_converged)(s, NULL));
+}
+
+/* Nodes 0 to 2 are permanent. Node `late` has not started. Every node has a record. */
+static struct sim *start(uint64_t seed, bool has_regions, size_t late)
+{
+	struct sim *s = sim_new(&(struct sim_config){.nodes = NODES,
+						     .seed = seed,
+						     .has_regions = has_regions,
+						     .regions = has_regions ? 3 : 0,
+						     .loss_pct = 1});
+
+	for (size_t i = 0; i < NODES; i++) {
+		is_ephemeral[i] = i >= 3;
+		if (i == late)
+			continue;
+		sim_start(s, i);
+		assert_int_equal(sim_put(s, i, SIM_KIND, "backend", i, false), 0);
+	}
+	converge(s);
+	return s;
+}
+
+static void forget_one_by_one(uint64_t seed)
+{
+	struct sim *s = start(seed, false, 7);
+
+	sim_off(s, 8);
+	run(s, 8000);
+	assert_int_equal(sim_get(s, 0, 8, SIM_KIND, "backend"), 8);
+	sim_start(s, 7);
+	converge(s);
+	assert_int_equal(sim_get(s, 7, 8, SIM_KIND, "backend"), -1);
+	for (size_t at = 0; at < 7; at++) {
+		set_tenure(s, at, 8, GOSSIP_FORGOTTEN);
+		run(s, 3000);
+		assert_true(sim_is_equal(s, NULL));
+	}
+	for (size_t at = 0; at < 7; at++) {
+		assert_int_equal(gossip_core_member_count(s->node[at].core), NODES - 1);
+		assert_int_equal(sim_get(s, at, 8, SIM_KIND, "backend"), -1);
+	}
+	sim_free(s);
+}
+
+static void
+test_node_when_forgotten_at_different_times_then_digests_agree_and_it_stays_away(void **state)
+{
+	(void)state;
+	sim_seeds(2, forget_one_by_one);
+}
+
+static void delete_while_away(uint64_t seed)
+{
+	struct sim *s = start(seed, false, NODES);
+	struct gossip_shared shared;
+	char key[16];
+
+	assert_int_equal(sim_put(s, 0, SIM_KIND_SHARED, "deleted", 1, true), 0);
+	assert_int_equal(sim_put(s, 0, SIM_KIND_SHARED, "kept", 2, true), 0);
+	converge(s);
+	run(s, 5000);
+	sim_partition(s, 8, 1);
+	run(s, 10000);
+	assert_int_equal(sim_put(s, 8, SIM_KIND_SHARED, "written-away", 3, true), 0);
+	assert_int_equal(sim_del(s, 0, SIM_KIND_SHARED, "deleted", true), 0);
+	for (int i = 0; i < DELETIONS; i++) {
+		snprintf(key, sizeof(key), "k%d", i);
+		assert_int_equal(sim_put(s, 0, SIM_KIND_SHARED, key, 1, false), 0);
+		assert_int_equal(sim_del(s, 0, SIM_KIND_SHARED, key, false), 0);
+	}
+	run(s, 40000);
+	gossip_core_shared(s->node[0].core, &shared);
+	assert_true(shared.tombstones <= CORE_TOMBSTONES_MAX);
+	for (size_t at = 0; at < 8; at++)
+		set_tenure(s, at, 8, GOSSIP_FORGOTTEN);
+	sim_heal(s);
+	converge(s);
+	for (size_t at = 0; at < NODES; at++) {
+		assert_int_equal(sim_get(s, at, 0, SIM_KIND_SHARED, "deleted"), -1);
+		assert_int_equal(sim_get(s, at, 0, SIM_KIND_SHARED, "kept"), 2);
+		assert_int_equal(sim_get(s, at, 0, SIM_KIND_SHARED, "written-away"), 3);
+		assert_int_equal(sim_get(s, at, 8, SIM_KIND, "backend"), 8);
+	}
+	sim_free(s);
+}
+
+static void
+test_node_when_it_returns_then_collected_deletions_hold_and_its_writes_arrive(void **state)
+{
+	(void)state;
+	sim_seeds(2, delete_while_away);
+}
+
+static void forget_with_summaries(uint64_t seed)
+{
+	struct sim *s = start(seed, true, NODES);
+
+	sim_off(s, 5);
+	sim_off(s, 8);
+	run(s, 10000);
+	set_tenure(s, 2, 5, GOSSIP_FORGOTTEN);
+	set_tenure(s, 2, 8, GOSSIP_FORGOTTEN);
+	assert_int_equal(sim_put(s, 2, SIM_KIND, "backend", 99, true), 0);
+	converge(s);
+	sim_free(s);
+}
+
+static void test_summary_when_nodes_are_forgotten_then_other_regions_take_the_next(void **state)
+{
+	(void)state;
+	sim_seeds(2, forget_with_summaries);
+}
+
+/* The new node knows no departure, and its summary has lower sums than the one that the other regions hold. */
+static void replace_a_region(uint64_t seed)
+{
+	struct sim *s = start(seed, true, 8);
+
+	sim_off(s, 2);
+	sim_off(s, 5);
+	run(s, 15000);
+	is_ephemeral[2] = true;
+	sim_start(s, 8);
+	assert_int_equal(sim_put(s, 8, SIM_KIND, "backend", 99, true), 0);
+	converge(s);
+	sim_free(s);
+}
+
+static void test_summary_when_a_region_has_only_new_nodes_then_other_regions_take_it(void **state)
+{
+	(void)state;
+	sim_seeds(2, replace_a_region);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(
+			test_node_when_forgotten_at_different_times_then_digests_agree_and_it_stays_away),
+		cmocka_unit_test(
+			test_node_when_it_returns_then_collected_deletions_hold_and_its_writes_arrive),
+		cmocka_unit_test(
+			test_summary_when_nodes_are_forgotten_then_other_regions_take_the_next),
+		cmocka_unit_test(
+			test_summary_when_a_region_has_only_new_nodes_then_other_regions_take_it),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
