@@ -23,6 +23,44 @@ int ctl_access_check(const struct peer *p, enum ctl_access access, const struct 
 		       group ? " or as a member of group " : "", group ? group : "");
 }
 
+const struct ctl_remote_method *ctl_access_remote_method(const char *name, struct err *e)
+{
+	static const struct ctl_remote_method methods[] = {
+		{"stats", CTL_ACCESS_READ, false, 20},
+		{"route.show", CTL_ACCESS_READ, false, 20},
+		{"trace", CTL_ACCESS_READ, false, 20},
+		{"doctor", CTL_ACCESS_READ, false, CTL_PROGRAM_S + 20},
+		{"export", CTL_ACCESS_READ, true, 20},
+		{"clients", CTL_ACCESS_WRITE, true, CTL_PROGRAM_S + 20},
+	};
+
+	for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++)
+		if (!strcmp(methods[i].name, name))
+			return &methods[i];
+	(void)err_set(e, -EINVAL,
+		      "method: got '%.32s', expected one that other nodes may call: stats, "
+		      "route.show, trace, doctor, export or clients",
+		      name);
+	return NULL;
+}
+
+int ctl_access_check_remote(const struct peer *p, const char *method, struct err *e)
+{
+	const struct ctl_remote_method *m;
+
+	if (!p->read_job)
+		return 0;
+	m = ctl_access_remote_method(method, e);
+	if (!m)
+		return e->code;
+	if (m->is_for_writers && !p->is_from_writer)
+		return err_set(e, -EACCES,
+			       "permission denied: only the nodes in service_writers may run %s "
+			       "on another node",
+			       method);
+	return 0;
+}
+
 static bool has_supplementary_group(int fd, gid_t gid)
 {
 	socklen_t bytes = 0;

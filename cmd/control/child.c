@@ -206,10 +206,10 @@ int ctl_child_start(uv_loop_t *uv, ctl_child_fn fn, void *fn_arg, ctl_child_cb e
 	int fd[2], rc;
 
 	if (running == CHILDREN_MAX)
-		return err_set(
-			e, -EBUSY,
-			"edged is already running %d plan or verify requests; try again later",
-			CHILDREN_MAX);
+		return err_set(e, -EBUSY,
+			       "edged is already running %d long requests, such as plan or verify; "
+			       "try again later",
+			       CHILDREN_MAX);
 	c = calloc(1, sizeof(*c));
 	if (!c)
 		return err_set(e, -ENOMEM, "out of memory");

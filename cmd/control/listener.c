@@ -2,6 +2,7 @@
 /* Accepts, times out and closes the connections of the control socket. */
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -152,6 +153,27 @@ int ctl_open_reader(struct ctl *c)
 	return fd[1];
 }
 
+/* The other node says who its user is. Only a node that may write services is believed. */
+static void serve_read(const struct agent_read_job *job, void *arg)
+{
+	struct peer *p = peer_new(arg);
+
+	if (!p)
+		return;
+	p->read_job = job->number;
+	p->is_from_writer = job->is_from_writer;
+	p->is_read_only = !job->is_from_writer || job->rights == FLOW_READER;
+	p->uid = job->is_from_writer && job->rights == FLOW_ROOT ? 0 : (uid_t)-1;
+	p->buf = malloc(job->bytes);
+	p->len = job->bytes;
+	if (!p->buf || mp_check(job->data, job->bytes)) {
+		ctl_peer_turn_away(p, -EBADMSG, "malformed request");
+		return;
+	}
+	memcpy(p->buf, job->data, job->bytes);
+	ctl_peer_serve(p);
+}
+
 /* ---- open and close */
 
 static void on_pipe_closed(uv_handle_t *h)
@@ -169,6 +191,7 @@ void ctl_close(struct ctl *c, void (*cb)(void *arg), void *arg)
 	c->is_closing = true;
 	c->close_cb = cb;
 	c->close_arg = arg;
+	agent_read_set_server(c->cfg.agent, NULL, NULL);
 	ctl_socket_remove(&c->file);
 	TAILQ_FOREACH(p, &c->peers, link)
 	ctl_peer_close(p);
@@ -201,6 +224,7 @@ int ctl_open(uv_loop_t *uv, const struct ctl_config *cfg, struct ctl **ret_ctl, 
 		ctl_close(c, NULL, NULL);
 		return err_set(e, rc, "control socket %s: %s", cfg->path, uv_strerror(rc));
 	}
+	agent_read_set_server(cfg->agent, serve_read, c);
 	*ret_ctl = c;
 	return 0;
 }

@@ -58,6 +58,11 @@ static void reply(struct peer *p)
 		ctl_peer_close(p); /* not even the error fits: out of memory */
 		return;
 	}
+	if (p->read_job) {
+		agent_read_answer(p->ctl->cfg.agent, p->read_job, p->out.sb.data, p->out.sb.size);
+		ctl_peer_close(p);
+		return;
+	}
 	p->is_busy = true;
 	buf = uv_buf_init(p->out.sb.data, (unsigned)p->out.sb.size);
 	p->write.data = p;

@@ -46,7 +46,10 @@ struct peer {
 	uid_t uid;	     /* SO_PEERCRED */
 	bool is_secret;	     /* what stands in `out` */
 	bool is_read_only;
-	bool is_counted; /* holds one of the CTL_CLIENTS_MAX slots */
+	/* Another node's read has a peer without a connection. */
+	uint64_t read_job;   /* 0 = a client of the socket */
+	bool is_from_writer; /* of a read */
+	bool is_counted;     /* holds one of the CTL_CLIENTS_MAX slots */
 	bool is_busy, is_last, is_closing;
 	unsigned open_handles;
 	void (*sent_cb)(struct peer *p); /* a reply is sent, and the connection stays open */
@@ -78,6 +81,17 @@ void ctl_peer_turn_away(struct peer *p, int err, const char *text);
 void ctl_peer_serve(struct peer *p);
 
 /* ---- access.c */
+/* A method that other nodes may call. */
+struct ctl_remote_method {
+	const char *name;
+	enum ctl_access access;
+	bool is_for_writers; /* it reveals what gossip does not, so only `service_writers` may ask */
+	uint32_t timeout_s;
+};
+/* NULL, with e set, if the method is not among them. */
+const struct ctl_remote_method *ctl_access_remote_method(const char *name, struct err *e);
+/* 0, or an error if the peer is another node that may not call the method. */
+int ctl_access_check_remote(const struct peer *p, const char *method, struct err *e);
 /* Sets p->uid and p->is_read_only from the credentials of the connection. */
 void ctl_access_identify(struct peer *p);
 /* 0, or -EACCES with the reason in e. */

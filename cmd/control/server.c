@@ -172,8 +172,8 @@ static int start(struct ctl_ask *ask, const struct ctl_args *a, struct err *e)
 					       : look(ask, m->counted, a, e);
 	if (ask->peer->is_read_only && has_reader_child(ask->peer->ctl))
 		return err_set(e, -EBUSY,
-			       "edged is already running plan or verify for another read-only "
-			       "client; try again later");
+			       "edged is already running plan, verify or doctor for another "
+			       "read-only client; try again later");
 	return start_long(ask, a, e);
 }
 
@@ -201,7 +201,8 @@ static void dispatch(struct peer *p, const uint8_t *buf, size_t len)
 		return;
 	}
 	m = &methods[s - ctl_signatures];
-	if (ctl_args_read(q.params, q.params_len, s, &a, &e) ||
+	if (ctl_access_check_remote(p, q.method, &e) ||
+	    ctl_args_read(q.params, q.params_len, s, &a, &e) ||
 	    ctl_access_check(p, m->access, &a, &e)) {
 		ctl_peer_refuse(p, q.id, e.code, e.text);
 		return;

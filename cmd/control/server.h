@@ -35,8 +35,9 @@ struct ctl_config {
 	struct keyring *keyring; /* NULL = none */
 	struct invites *invites; /* cmd/mesh/invites.h; NULL = none */
 	const char *version;
-	const char *cluster; /* shown in status; may be NULL */
-	uint32_t idle_ms;    /* 0 = CTL_IDLE_MS */
+	const char *conf_path, *fwd_socket; /* for the method doctor; may be NULL */
+	const char *cluster;		    /* shown in status; may be NULL */
+	uint32_t idle_ms;		    /* 0 = CTL_IDLE_MS */
 };
 /* A socket that nobody listens on any more is replaced; -EADDRINUSE when somebody answers there, -EEXIST when the path is
  * something else. SIGPIPE must be ignored by the process. */

@@ -322,9 +322,8 @@ static void tell_worker(struct teller *w)
 		step(w, "backend", "the token matches no live backend on this node: %s",
 		     reason_meaning(DP_R_TOKEN_UNKNOWN));
 	if (t->steps & DP_TRACE_OWNER && !is_owner)
-		step(w, "owner",
-		     "node %s handles the packet next; run the trace there to see the rest",
-		     node_name(w, t->node_idx));
+		step(w, "owner", "node %s handles the packet next; add --node %s to see the rest",
+		     node_name(w, t->node_idx), node_name(w, t->node_idx));
 }
 
 /* ---- the answer */

@@ -33,6 +33,7 @@ struct daemon {
 	uv_loop_t uv;
 	struct watchdog *dog;
 	struct conf conf;
+	const char *conf_path;
 	struct err conf_problem; /* a line of conf that is ignored */
 	struct node_key *key;
 	struct seal *seal;

@@ -117,5 +117,6 @@ int main(int argc, char **argv)
 		watchdog_failed(why);
 		return 1;
 	}
+	d.conf_path = path;
 	return daemon_run(&d);
 }

@@ -401,6 +401,8 @@ static int open_network(struct daemon *d, struct err *e)
 				 .group = c->group[0] ? c->group : NULL,
 				 .read_group = c->read_group[0] ? c->read_group : NULL,
 				 .cluster = c->cluster,
+				 .conf_path = d->conf_path,
+				 .fwd_socket = c->fwd_socket,
 				 .agent = d->agent,
 				 .core = d->core,
 				 .store = d->store,

@@ -272,6 +272,8 @@ const struct ectl_command ectl_export_commands[] = {
 	 .method = "export",
 	 .help = "Print services, filters and this node's backends as a file for apply.",
 	 .example = "edgectl export > services.edge",
-	 .show = show_export},
+	 .option = {ECTL_NODE_OPTIONS("print the file of every node, one after the other")},
+	 .show = show_export,
+	 .run = ectl_ask_nodes},
 	{0},
 };

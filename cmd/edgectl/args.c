@@ -275,6 +275,8 @@ static int check_whole(struct reader *r)
 	for (size_t i = 0; i < ECTL_OPTIONS_MAX; i++)
 		if (c->option[i].is_required && !r->is_given[i])
 			return err_set(r->e, -EINVAL, "--%s is required", c->option[i].name);
+	if (l->node && l->is_all)
+		return err_set(r->e, -EINVAL, "--node and --all cannot be combined");
 	return c->check ? c->check(l, r->e) : 0;
 }
 

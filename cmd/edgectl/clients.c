@@ -22,12 +22,14 @@
 
 #define SECONDS_DEFAULT 3
 #define ROWS_DEFAULT 10
+#define ROWS_OF_EACH 200    /* node, with --all */
 #define RATE_MS 200	    /* the time for which the node's packet rate is measured */
 #define SAMPLES_PER_S 10000 /* edged passes on so many packets without delaying its other work */
 #define SAMPLES_MAX 1000000 /* the capture ends early when it has so many */
 
 struct clients_options {
 	uint64_t seconds, count;
+	bool is_edge_only;
 };
 /* A destination of the service's packets: a VIP, or a local backend after the address translation. */
 struct target {
@@ -43,6 +45,7 @@ struct tally {
 	struct source *sample;
 	size_t target_count, target_room, sample_count, sample_room;
 	double pps_per_sample;
+	bool is_edge_only;
 };
 
 /* ---- the service */
@@ -183,6 +186,8 @@ static void take_frame(struct tally *t, const struct ectl_frame *f)
 	size_t client = f->reason == DP_R_SYN_CHALLENGED || f->reason == DP_R_REJECTED;
 	struct packet p;
 
+	if (t->is_edge_only && f->hook == DP_HOOK_MESH_IN)
+		return;
 	if (!is_decided(f) || !parse(f, f->is_raw_ip ? 0 : ETH_HLEN, &p))
 		return;
 	undo_translation(t, &p);
@@ -277,6 +282,7 @@ static const struct grouping {
 } groupings[] = {{"clients", "CLIENT", 32, 64},
 		 {"networks", "NETWORK", 24, 48},
 		 {"wide_networks", "WIDE NETWORK", 16, 32}};
+#define GROUPINGS (sizeof(groupings) / sizeof(groupings[0]))
 
 /* The samples are sorted by address. */
 static json_t *busiest(const struct tally *t, const struct grouping *g, size_t rows)
@@ -331,50 +337,158 @@ static void show_list(const json_t *list, const char *head)
 	putchar('\n');
 }
 
-static void show(struct tally *t, const struct ectl_line *l)
+static void show(const struct ectl_line *l, json_t *result)
 {
-	const struct clients_options *o = l->options;
-	json_t *result = ectl_need(json_pack("{s:I}", "samples", (json_int_t)t->sample_count));
-
-	if (t->sample_count)
-		qsort(t->sample, t->sample_count, sizeof(*t->sample), by_address);
-	for (size_t i = 0; i < sizeof(groupings) / sizeof(groupings[0]); i++) {
-		json_t *list = busiest(t, &groupings[i], o->count ?: ROWS_DEFAULT);
-
-		if (!l->is_json && t->sample_count)
-			show_list(list, groupings[i].head);
-		json_object_set_new(result, groupings[i].key, list);
+	if (l->is_json) {
+		ectl_print_json(result);
+		return;
 	}
-	if (l->is_json)
-		ectl_print_json(json_incref(result));
-	else if (t->sample_count)
+	if (json_integer_value(json_object_get(result, "samples"))) {
+		for (size_t i = 0; i < GROUPINGS; i++)
+			show_list(json_object_get(result, groupings[i].key), groupings[i].head);
 		ectl_line("To block a source: edgectl filter add deny PREFIX --service %s",
 			  l->args.name);
-	else
-		ectl_line("this node sampled no packet for service %s", l->args.name);
+	} else if (l->is_all) {
+		ectl_line("no node sampled a packet for service %s", l->args.name);
+	} else {
+		ectl_line("%s%s sampled no packet for service %s", l->node ? "node " : "this node",
+			  l->node ?: "", l->args.name);
+	}
 	json_decref(result);
+}
+
+static int run_here(const struct ectl_line *l, struct ctl_client *c, struct err *e)
+{
+	const struct clients_options *o = l->options;
+	struct tally t = {.is_edge_only = o->is_edge_only};
+	const msgpack_object *result;
+	json_t *json;
+	int rc = ectl_call(c, "service.show", &l->args, &result, e);
+
+	if (rc)
+		return rc;
+	json = ectl_need(ctl_to_json(result));
+	find_targets(&t, json);
+	json_decref(json);
+	rc = sample(&t, l, c, e);
+	if (!rc) {
+		json = ectl_need(json_pack("{s:I}", "samples", (json_int_t)t.sample_count));
+		if (t.sample_count)
+			qsort(t.sample, t.sample_count, sizeof(*t.sample), by_address);
+		for (size_t i = 0; i < GROUPINGS; i++)
+			json_object_set_new(json, groupings[i].key,
+					    busiest(&t, &groupings[i], o->count ?: ROWS_DEFAULT));
+		show(l, json);
+	}
+	free(t.target);
+	free(t.sample);
+	return rc;
+}
+
+/* ---- other nodes */
+
+static double number(const json_t *row, const char *key)
+{
+	return json_number_value(json_object_get(row, key));
+}
+
+static void add_number(json_t *row, const char *key, double value)
+{
+	json_object_set_new(row, key, json_real(number(row, key) + value));
+}
+
+/* Adds a node's list to the rows, which are keyed by prefix. Returns that node's rate for all sources. */
+static double add_list(json_t *rows, const json_t *list)
+{
+	const json_t *top = json_array_get(list, 0), *one;
+	size_t i;
+
+	json_array_foreach(list, i, one)
+	{
+		const char *prefix = ctl_text_of(one, "prefix");
+		double pps = number(one, "packets_per_s");
+		json_t *row = json_object_get(rows, prefix);
+
+		if (!row) {
+			row = ectl_need(json_pack("{s:s}", "prefix", prefix));
+			json_object_set_new(rows, prefix, row);
+		}
+		add_number(row, "packets_per_s", pps);
+		add_number(row, "bytes_per_s", number(one, "bytes_per_s"));
+		add_number(row, "dropped_pct", pps * number(one, "dropped_pct"));
+	}
+	return number(top, "share_pct") > 0
+		       ? 100 * number(top, "packets_per_s") / number(top, "share_pct")
+		       : 0;
+}
+
+static json_t *sum_lists(const struct ectl_replies *all, const char *key, size_t count)
+{
+	json_t *rows = ectl_need(json_object()), *list = ectl_need(json_array()), *row;
+	const char *prefix;
+	double total = 0;
+
+	for (const struct ectl_reply *r = all->reply; r < all->reply + all->count; r++) {
+		json_t *one = r->result && ectl_has(r->result, key)
+				      ? ctl_to_json(ectl_get(r->result, key))
+				      : NULL;
+
+		total += add_list(rows, one);
+		json_decref(one);
+	}
+	json_object_foreach(rows, prefix, row)
+	{
+		double pps = number(row, "packets_per_s");
+
+		json_object_set_new(row, "share_pct", json_real(total > 0 ? 100 * pps / total : 0));
+		json_object_set_new(row, "dropped_pct",
+				    json_real(pps > 0 ? number(row, "dropped_pct") / pps : 0));
+		json_array_append(list, row);
+	}
+	json_decref(rows);
+	return ectl_busiest(list, count);
+}
+
+/* With --all, a packet counts only where it enters. Each node lists more rows, because a source may be large only in the sum. */
+static int run_elsewhere(const struct ectl_line *l, struct ctl_client *c, struct err *e)
+{
+	const struct clients_options *o = l->options;
+	uint64_t rows = o->count ?: ROWS_DEFAULT;
+	struct ctl_args args = l->args;
+	const struct ectl_replies *all;
+	json_int_t samples = 0;
+	json_t *sum;
+	int rc;
+
+	args.seconds = o->seconds ?: SECONDS_DEFAULT;
+	args.count = l->is_all ? MAX(rows, ROWS_OF_EACH) : rows;
+	args.edge_only = 1;
+	args.has |= CTL_BIT(seconds) | CTL_BIT(count);
+	args.has |= l->is_all || o->is_edge_only ? CTL_BIT(edge_only) : 0;
+	rc = ectl_read(l, c, "clients", &args, &all, e);
+	if (rc)
+		return rc;
+	if (!l->is_all) {
+		show(l, ectl_need(ctl_to_json(all->reply->result)));
+		return 0;
+	}
+	for (const struct ectl_reply *r = all->reply; r < all->reply + all->count; r++)
+		samples += r->result ? (json_int_t)MIN(ectl_uint(r->result, "samples"),
+						       SAMPLES_MAX * 2)
+				     : 0;
+	sum = ectl_need(json_pack("{s:I}", "samples", samples));
+	for (size_t i = 0; i < GROUPINGS; i++)
+		json_object_set_new(sum, groupings[i].key, sum_lists(all, groupings[i].key, rows));
+	ectl_report_missing(all, l->is_json ? sum : NULL);
+	show(l, sum);
+	return 0;
 }
 
 static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 	       struct err *e)
 {
-	struct tally t = {0};
-	const msgpack_object *result;
-	json_t *shown;
-	int rc = ectl_call(c, "service.show", &l->args, &result, e);
-
 	(void)ret_exit;
-	if (rc)
-		return rc;
-	shown = ectl_need(ctl_to_json(result));
-	find_targets(&t, shown);
-	json_decref(shown);
-	rc = sample(&t, l, c, e);
-	if (!rc)
-		show(&t, l);
-	free(t.target);
-	free(t.sample);
-	return rc;
+	return l->node || l->is_all ? run_elsewhere(l, c, e) : run_here(l, c, e);
 }
 
 const struct ectl_command ectl_clients_commands[] = {
@@ -388,7 +502,10 @@ const struct ectl_command ectl_clients_commands[] = {
 	 .option = {{"seconds", "DURATION", "sample for this time (default: 3s)",
 		     ECTL_OWN(struct clients_options, seconds), .unit = ECTL_SECONDS, .max = 60},
 		    {"count", "N", "show N rows in each list (default: 10)",
-		     ECTL_OWN(struct clients_options, count), .max = SAMPLES_MAX}},
+		     ECTL_OWN(struct clients_options, count), .max = SAMPLES_MAX},
+		    {"edge-only", NULL, "count only the packets that enter the mesh at this node",
+		     ECTL_OWN(struct clients_options, is_edge_only)},
+		    ECTL_NODE_OPTIONS("add up the packets that enter at all nodes")},
 	 .options_bytes = sizeof(struct clients_options),
 	 .run = run},
 	{0},

@@ -2,6 +2,7 @@
 /* doctor: what this machine is like, as edge needs it. Each look adds findings, and changes no setting. */
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -43,6 +44,13 @@ struct doctor {
 	enum level worst;
 };
 
+static void print_finding(const char *level, const char *what, const char *mend)
+{
+	ectl_line("%-4s  %s", level, what);
+	if (mend && mend[0])
+		ectl_line("      %s", mend);
+}
+
 static void find(struct doctor *d, enum level level, const char *mend, const char *fmt, ...)
 	__attribute__((format(printf, 4, 5)));
 static void find(struct doctor *d, enum level level, const char *mend, const char *fmt, ...)
@@ -62,9 +70,7 @@ static void find(struct doctor *d, enum level level, const char *mend, const cha
 						level == GOOD ? NULL : mend));
 		return;
 	}
-	ectl_line("%-4s  %s", level_text[level], what);
-	if (level != GOOD && mend)
-		ectl_line("      %s", mend);
+	print_finding(level_text[level], what, level == GOOD ? NULL : mend);
 }
 
 /* What a program says, or NULL: it is not there, or fails. */
@@ -79,7 +85,9 @@ static const char *output(struct doctor *d, const char *const *argv)
 
 static void look_at_conf(struct doctor *d)
 {
-	const char *const check[] = {"edged", "--check", "-c", d->path, NULL};
+	char path[PATH_MAX];
+	const char *const check[] = {run_find_own("edged", path, sizeof(path)), "--check", "-c",
+				     d->path, NULL};
 	struct err e = {0};
 
 	d->has_conf = !conf_load(d->path, &d->conf, &e);
@@ -110,7 +118,9 @@ static void look_at_kernel(struct doctor *d)
 
 static void look_at_programs(struct doctor *d)
 {
-	const char *const check[] = {"edgefwd", "--check", "-c", d->path, NULL};
+	char path[PATH_MAX];
+	const char *const check[] = {run_find_own("edgefwd", path, sizeof(path)), "--check", "-c",
+				     d->path, NULL};
 	struct err e;
 
 	if (geteuid() != 0) {
@@ -267,8 +277,11 @@ static void look_at_bgp(struct doctor *d, const msgpack_object *status)
 static void look_at_clock(struct doctor *d)
 {
 	struct timex t = {0};
+	int state = adjtimex(&t);
 
-	if (adjtimex(&t) == TIME_ERROR || (t.status & STA_UNSYNC))
+	if (state < 0)
+		find(d, WORTH_A_LOOK, NULL, "the clock was not checked: %s", strerror(errno));
+	else if (state == TIME_ERROR || (t.status & STA_UNSYNC))
 		find(d, WORTH_A_LOOK, "Install a time daemon, such as chrony.",
 		     "the clock is not synchronized; HTTPS checks and join tokens depend on it");
 	else
@@ -288,7 +301,8 @@ static void look_at_disk(struct doctor *d)
 		return;
 	}
 	left = (unsigned long long)v.f_bavail * v.f_frsize;
-	if (v.f_flag & ST_RDONLY)
+	/* The sandbox of a systemd service can make any directory look read-only. */
+	if ((v.f_flag & ST_RDONLY) && !getenv("INVOCATION_ID"))
 		find(d, BAD, "Remount the file system read-write.",
 		     "%s is read-only, so edged cannot save its state", dir);
 	else if (left < DISK_BYTES_WANTED)
@@ -474,14 +488,53 @@ struct doctor_options {
 	bool is_kernel_only;
 };
 
-static int run_doctor(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit *ret_exit,
+/* ---- other nodes */
+
+static bool is_brief; /* with --all, the good findings would hide the others */
+
+static void show(const msgpack_object *r)
+{
+	for (size_t i = 0; i < ectl_count(r, "findings"); i++) {
+		const msgpack_object *f = ectl_at(r, "findings", i);
+
+		if (!is_brief || strcmp(ectl_str(f, "level"), level_text[GOOD]) != 0)
+			print_finding(ectl_str(f, "level"), ectl_str(f, "what"),
+				      ectl_str(f, "mend"));
+	}
+	if (is_brief && !strcmp(ectl_str(r, "worst"), level_text[GOOD]))
+		print_finding(level_text[GOOD], "all checks passed", NULL);
+}
+
+static enum ectl_exit judge(const msgpack_object *r)
+{
+	return strcmp(ectl_str(r, "worst"), level_text[BAD]) ? ECTL_OK : ECTL_REFUSED;
+}
+
+/* ---- the command */
+
+static int check(struct ectl_line *l, struct err *e)
+{
+	const struct doctor_options *o = l->options;
+
+	if (o->is_kernel_only && (l->node || l->is_all))
+		return err_set(e, -EINVAL, "--kernel cannot be used with --node or --all");
+	if (o->conf_path && (l->node || l->is_all))
+		return err_set(e, -EINVAL,
+			       "with --node or --all, each node checks the configuration that it "
+			       "runs with; leave out '%.80s'",
+			       o->conf_path);
+	return 0;
+}
+
+static int run_doctor(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		      struct err *e)
 {
 	const struct doctor_options *o = l->options;
 	static struct doctor d;
 
-	(void)none;
-	(void)e;
+	is_brief = l->is_all;
+	if (l->node || l->is_all)
+		return ectl_ask_nodes(l, c, ret_exit, e);
 	d = (struct doctor){.path = o->conf_path ? o->conf_path : CONF_PATH,
 			    .is_json = l->is_json,
 			    .output = ectl_need(calloc(1, OUTPUT_BYTES)),
@@ -508,8 +561,13 @@ const struct ectl_command ectl_doctor_commands[] = {
 	 .positional = {{"CONFIGURATION", ECTL_OWN(struct doctor_options, conf_path),
 			 .is_optional = true}},
 	 .option = {{"kernel", NULL, "check only the kernel, which needs no configuration",
-		     ECTL_OWN(struct doctor_options, is_kernel_only)}},
+		     ECTL_OWN(struct doctor_options, is_kernel_only)},
+		    ECTL_NODE_OPTIONS("check every node, and show only the warnings and faults")},
 	 .options_bytes = sizeof(struct doctor_options),
+	 .method = "doctor",
+	 .check = check,
+	 .show = show,
+	 .judge = judge,
 	 .run = run_doctor,
 	 .is_local = true},
 	{0},

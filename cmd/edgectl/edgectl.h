@@ -75,8 +75,10 @@ int ectl_unknown_verb(const struct ectl_command *table, const char *verb, struct
 struct ectl_line {
 	const char *socket;
 	bool is_json, is_help, is_help_all, is_version;
-	bool is_wide;	/* tables have more columns */
-	bool is_forced; /* no question is asked */
+	bool is_wide;	  /* tables have more columns */
+	bool is_forced;	  /* no question is asked */
+	const char *node; /* the command reads this node instead of the local one; or NULL */
+	bool is_all;	  /* it reads all nodes */
 	bool is_check; /* the output is one line for a monitoring system, and any failure exits with ECTL_UNREACHABLE */
 	bool is_nagios; /* is_check, and a critical problem exits with ECTL_CRITICAL */
 	const struct ectl_command *table;   /* of the noun, or NULL */
@@ -111,6 +113,39 @@ int ectl_change(const struct ectl_line *l, struct ctl_client *c, const char *met
 		const struct ctl_args *args, const msgpack_object **ret_result, struct err *e);
 /* As ectl_find_verb(), without aliases. */
 const struct ectl_command *ectl_find_exact(const struct ectl_command *table, const char *verb);
+
+/* ---- remote.c: commands that read other nodes */
+/* clang-format off */
+#define ECTL_NODE_OPTIONS(all_help)                                                                \
+	{"node", "NODE", "run the command on this node", ECTL_COMMON(node)},                       \
+	{"all", NULL, all_help, ECTL_COMMON(is_all)}
+/* clang-format on */
+struct ectl_reply {
+	const char *node, *region;
+	const msgpack_object *result; /* NULL: `error` says why */
+	struct err error;
+	bool is_refused; /* the error is the node's own answer */
+	msgpack_unpacked unpacked;
+};
+struct ectl_replies {
+	struct ectl_reply *reply; /* with --all, the local node comes first */
+	size_t count, missing;
+};
+/* Calls the command's method on the local node, on --node or on --all. As ctl_call(); it fails if no node has a result.
+ * The replies are valid until the next call of this function or of ectl_call(). */
+int ectl_read(const struct ectl_line *l, struct ctl_client *c, const char *method,
+	      const struct ctl_args *args, const struct ectl_replies **ret_replies, struct err *e);
+/* Names the nodes without a result: as the key "unanswered" of `json`, or on standard error if that is NULL. */
+void ectl_report_missing(const struct ectl_replies *all, json_t *json);
+/* run() of a command with ECTL_NODE_OPTIONS whose --all lists each node's result. */
+int ectl_ask_nodes(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
+		   struct err *e);
+
+/* ---- stats_sum.c */
+/* Adds one node's result of `stats`, which may have rates, to the sum. The sum begins as an empty object. */
+void ectl_stats_add(json_t *sum, const struct ectl_reply *from, json_t *stats);
+/* Takes a list, and returns its `count` items with the highest packets_per_s, in that order. */
+json_t *ectl_busiest(json_t *list, size_t count);
 
 /* ---- guard.c */
 /* Waits for the verdict on a change, after a ctl_keep_result(). CTL_REFUSED: the change is not kept. */

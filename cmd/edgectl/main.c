@@ -8,6 +8,7 @@
 
 #include "cmd/edgectl/edgectl.h"
 #include "cmd/config/machine.h"
+#include "cmd/rpc/wire.h"
 #include "edge/base/version.h"
 
 #define NAGIOS_ANSWER_S 8 /* check_nrpe gives up after 10 s */
@@ -63,8 +64,12 @@ static int run(const struct ectl_line *l)
 	enum ectl_exit status = ECTL_OK;
 	struct ctl_client *client = NULL;
 	struct err e = {0};
-	unsigned int answer_s = l->is_nagios ? NAGIOS_ANSWER_S : CTL_ANSWER_S;
-	int rc = l->command->is_local ? 0 : ctl_connect_for(l->socket, answer_s, &client, &e);
+	bool is_remote = l->node || l->is_all;
+	unsigned int answer_s =
+		l->is_nagios ? NAGIOS_ANSWER_S : CTL_ANSWER_S + (is_remote ? CTL_PROGRAM_S : 0);
+	int rc = l->command->is_local && !is_remote
+			 ? 0
+			 : ctl_connect_for(l->socket, answer_s, &client, &e);
 
 	ectl_is_wide = l->is_wide;
 	if (rc)

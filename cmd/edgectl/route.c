@@ -65,6 +65,8 @@ const struct ectl_command ectl_route_commands[] = {
 	 .help = "Show which backends this region uses for a service, and why others are unused.",
 	 .example = "edgectl route show dns",
 	 .positional = {{"SERVICE", ECTL_PARAM(service)}},
-	 .show = show},
+	 .option = {ECTL_NODE_OPTIONS("show the routes of every node")},
+	 .show = show,
+	 .run = ectl_ask_nodes},
 	{0},
 };

@@ -16,24 +16,29 @@ struct stats_options {
 	uint64_t interval_s, count;
 };
 
+static json_int_t int_of(const json_t *o, const char *key)
+{
+	return json_integer_value(json_object_get(o, key));
+}
+
 /* ---- once */
 
-static void show_reasons(const msgpack_object *r)
+static void show_reasons(const json_t *stats)
 {
 	static const char *const heads[] = {"REASON", ">PACKETS", "", "MEANING", NULL};
 	struct ectl_table *t = ectl_table_new(heads);
-	size_t shown = 0;
+	size_t shown = 0, i;
+	const json_t *o;
 
-	for (size_t i = 0; i < ectl_count(r, "reasons"); i++) {
-		const msgpack_object *o = ectl_at(r, "reasons", i);
-
-		if (!ectl_uint(o, "packets"))
+	json_array_foreach(json_object_get(stats, "reasons"), i, o)
+	{
+		if (!int_of(o, "packets"))
 			continue;
 		shown++;
-		ectl_cell(t, "%s", ectl_str(o, "name"));
-		ectl_cell(t, "%llu", ectl_uint(o, "packets"));
-		ectl_cell(t, "%s", ectl_bool(o, "is_drop") ? "drop" : "    ");
-		ectl_cell(t, "%s", ectl_str(o, "meaning"));
+		ectl_cell(t, "%s", ctl_text_of(o, "name"));
+		ectl_cell(t, "%lld", int_of(o, "packets"));
+		ectl_cell(t, "%s", json_is_true(json_object_get(o, "is_drop")) ? "drop" : "    ");
+		ectl_cell(t, "%s", ctl_text_of(o, "meaning"));
 	}
 	ectl_table_print(t, "");
 	if (!shown)
@@ -41,69 +46,83 @@ static void show_reasons(const msgpack_object *r)
 	putchar('\n');
 }
 
-static void show_traffic(const msgpack_object *r, const char *key)
+static void show_traffic(const json_t *stats, const char *key)
 {
 	static const char *const services[] = {"SERVICE", "FAMILY", ">PACKETS", ">BYTES", NULL};
 	static const char *const backends[] = {"BACKEND", ">PACKETS", ">BYTES", NULL};
 	bool is_services = !strcmp(key, "services");
 	struct ectl_table *t = ectl_table_new(is_services ? services : backends);
+	const json_t *s;
+	size_t i;
 
-	for (size_t i = 0; i < ectl_count(r, key); i++) {
-		const msgpack_object *s = ectl_at(r, key, i);
-
-		ectl_cell(t, "%s", ectl_str(s, is_services ? "service" : "spec"));
+	json_array_foreach(json_object_get(stats, key), i, s)
+	{
+		ectl_cell(t, "%s", ctl_text_of(s, is_services ? "service" : "spec"));
 		if (is_services)
-			ectl_cell(t, "IPv%u", (unsigned)ectl_uint(s, "family"));
-		ectl_cell(t, "%llu", ectl_uint(s, "packets"));
-		ectl_cell(t, "%llu", ectl_uint(s, "bytes"));
+			ectl_cell(t, "IPv%lld", int_of(s, "family"));
+		ectl_cell(t, "%lld", int_of(s, "packets"));
+		ectl_cell(t, "%lld", int_of(s, "bytes"));
 	}
 	ectl_table_print(t, "");
 	putchar('\n');
 }
 
-static void show_counters(const msgpack_object *r)
+static void show_nodes(const json_t *stats)
+{
+	static const char *const heads[] = {"NODE",   "REGION",	  ">PACKETS",
+					    ">BYTES", ">DROPPED", NULL};
+	struct ectl_table *t = ectl_table_new(heads);
+	const json_t *n;
+	size_t i;
+
+	json_array_foreach(json_object_get(stats, "nodes"), i, n)
+	{
+		ectl_cell(t, "%s", ctl_text_of(n, "node"));
+		ectl_cell(t, "%s", ctl_text_of(n, "region"));
+		ectl_cell(t, "%lld", int_of(n, "packets"));
+		ectl_cell(t, "%lld", int_of(n, "bytes"));
+		ectl_cell(t, "%lld", int_of(n, "dropped"));
+	}
+	ectl_table_print(t, "");
+	putchar('\n');
+}
+
+static void show_counters(const json_t *stats)
 {
 	static const char *const heads[] = {"GOSSIP", ">COUNT", NULL};
 	static const char *const part[] = {"gossip", "loop"};
 	struct ectl_table *t = ectl_table_new(heads);
+	const char *name;
+	json_t *value;
 
 	for (size_t k = 0; k < 2; k++) {
-		const msgpack_object *m = ectl_get(r, part[k]);
-
-		for (uint32_t i = 0; m && m->type == MSGPACK_OBJECT_MAP && i < m->via.map.size;
-		     i++) {
-			const msgpack_object_kv *kv = &m->via.map.ptr[i];
-
-			if (kv->key.type != MSGPACK_OBJECT_STR ||
-			    kv->val.type != MSGPACK_OBJECT_POSITIVE_INTEGER)
+		json_object_foreach(json_object_get(stats, part[k]), name, value)
+		{
+			if (!json_is_integer(value))
 				continue;
-			ectl_cell(t, "%.*s", (int)(kv->key.via.str.size & 0xff),
-				  kv->key.via.str.ptr);
-			ectl_cell(t, "%llu", (unsigned long long)kv->val.via.u64);
+			ectl_cell(t, "%.255s", name);
+			ectl_cell(t, "%lld", json_integer_value(value));
 		}
 	}
 	ectl_table_print(t, "");
 }
 
-static void show(const msgpack_object *r)
+static void show_once(const json_t *stats)
 {
-	if (ectl_bool(r, "is_forwarding")) {
-		show_reasons(r);
-		show_traffic(r, "services");
-		show_traffic(r, "backends");
+	if (json_object_get(stats, "nodes"))
+		show_nodes(stats);
+	if (json_is_true(json_object_get(stats, "is_forwarding"))) {
+		show_reasons(stats);
+		show_traffic(stats, "services");
+		show_traffic(stats, "backends");
 	} else {
-		ectl_line("no packet counters: %s", ectl_str(r, "text"));
+		ectl_line("no packet counters: %s", ctl_text_of(stats, "text"));
 		putchar('\n');
 	}
-	show_counters(r);
+	show_counters(stats);
 }
 
 /* ---- rates */
-
-static json_int_t int_of(const json_t *o, const char *key)
-{
-	return json_integer_value(json_object_get(o, key));
-}
 
 /* The same thing in the other answer: things come and go in between. Both have one order, so the search begins at the last match. */
 static const json_t *find_same(const json_t *list, const json_t *like, const char *name, size_t *at)
@@ -174,74 +193,81 @@ static const char *short_number(double x, char buf[24])
 	return buf;
 }
 
-static int by_rate(const void *x, const void *y)
+/* The list in order of its rates, for top; as it is else. The caller releases it. */
+static json_t *pick(json_t *list, bool is_top)
 {
-	double a = rate(*(json_t *const *)x, "packets_per_s");
-	double b = rate(*(json_t *const *)y, "packets_per_s");
-
-	return (a < b) - (a > b);
+	return is_top ? ectl_busiest(json_incref(list), TOP_ROWS) : json_incref(list);
 }
 
-/* The list in order of its rates, for top; as it is else. Returns how many there are to show. */
-static size_t pick(const json_t *list, bool is_top, json_t ***ret_row)
-{
-	size_t count = json_array_size(list), i;
-	json_t **row = ectl_need(calloc(count + 1, sizeof(json_t *)));
-	json_t *one;
-
-	json_array_foreach(list, i, one) row[i] = one;
-	if (is_top)
-		qsort(row, count, sizeof(json_t *), by_rate);
-	*ret_row = row;
-	return is_top && count > TOP_ROWS ? TOP_ROWS : count;
-}
-
-static void show_rates(const json_t *list, const char *head, const char *name, bool is_top)
+static void show_rates(json_t *list, const char *head, const char *name, bool is_top)
 {
 	const char *heads[] = {head,	   "FAMILY", ">PACKETS/S", ">BYTES/S",
 			       ">PACKETS", ">BYTES", NULL};
 	struct ectl_table *t = ectl_table_new(heads);
-	json_t **row;
-	size_t count = pick(list, is_top, &row);
+	json_t *rows = pick(list, is_top), *row;
 	char num[24];
+	size_t i;
 
-	for (size_t i = 0; i < count; i++) {
-		const char *spec = ctl_text_of(row[i], name);
-		bool is_v6 = json_object_get(row[i], "family") ? int_of(row[i], "family") == 6
-							       : strchr(spec, '[') != NULL;
+	json_array_foreach(rows, i, row)
+	{
+		const char *spec = ctl_text_of(row, name);
+		bool is_v6 = json_object_get(row, "family") ? int_of(row, "family") == 6
+							    : strchr(spec, '[') != NULL;
 
 		ectl_cell(t, "%s", spec);
 		ectl_cell(t, "IPv%d", is_v6 ? 6 : 4);
-		ectl_cell(t, "%s", short_number(rate(row[i], "packets_per_s"), num));
-		ectl_cell(t, "%s", short_number(rate(row[i], "bytes_per_s"), num));
-		ectl_cell(t, "%s", short_number((double)int_of(row[i], "packets"), num));
-		ectl_cell(t, "%s", short_number((double)int_of(row[i], "bytes"), num));
+		ectl_cell(t, "%s", short_number(rate(row, "packets_per_s"), num));
+		ectl_cell(t, "%s", short_number(rate(row, "bytes_per_s"), num));
+		ectl_cell(t, "%s", short_number((double)int_of(row, "packets"), num));
+		ectl_cell(t, "%s", short_number((double)int_of(row, "bytes"), num));
 	}
-	free(row);
+	json_decref(rows);
 	ectl_table_print(t, "");
 	putchar('\n');
 }
 
-static void show_reason_rates(const json_t *list, bool is_top)
+static void show_node_rates(json_t *list, bool is_top)
+{
+	static const char *const heads[] = {"NODE",	"REGION",     ">PACKETS/S",
+					    ">BYTES/S", ">DROPPED/S", NULL};
+	struct ectl_table *t = ectl_table_new(heads);
+	json_t *rows = pick(list, is_top), *row;
+	char num[24];
+	size_t i;
+
+	json_array_foreach(rows, i, row)
+	{
+		ectl_cell(t, "%s", ctl_text_of(row, "node"));
+		ectl_cell(t, "%s", ctl_text_of(row, "region"));
+		ectl_cell(t, "%s", short_number(rate(row, "packets_per_s"), num));
+		ectl_cell(t, "%s", short_number(rate(row, "bytes_per_s"), num));
+		ectl_cell(t, "%s", short_number(rate(row, "dropped_per_s"), num));
+	}
+	json_decref(rows);
+	ectl_table_print(t, "");
+	putchar('\n');
+}
+
+static void show_reason_rates(json_t *list, bool is_top)
 {
 	static const char *const heads[] = {"REASON", ">PACKETS/S", ">PACKETS",
 					    "",	      "MEANING",    NULL};
 	struct ectl_table *t = ectl_table_new(heads);
-	json_t **row;
-	size_t count = pick(list, is_top, &row);
+	json_t *rows = pick(list, is_top), *row;
 	char num[24];
+	size_t i;
 
-	for (size_t i = 0; i < count; i++) {
-		if (!int_of(row[i], "packets") || (is_top && rate(row[i], "packets_per_s") == 0.0))
+	json_array_foreach(rows, i, row)
+	{
+		if (!int_of(row, "packets") || (is_top && rate(row, "packets_per_s") == 0.0))
 			continue;
-		ectl_cell(t, "%s", ctl_text_of(row[i], "name"));
-		ectl_cell(t, "%s", short_number(rate(row[i], "packets_per_s"), num));
-		ectl_cell(t, "%s", short_number((double)int_of(row[i], "packets"), num));
-		ectl_cell(t, "%s",
-			  json_is_true(json_object_get(row[i], "is_drop")) ? "drop" : "    ");
-		ectl_cell(t, "%s", ctl_text_of(row[i], "meaning"));
+		ectl_cell(t, "%s", ctl_text_of(row, "name"));
+		ectl_cell(t, "%s", short_number(rate(row, "packets_per_s"), num));
+		ectl_cell(t, "%s", short_number((double)int_of(row, "packets"), num));
+		ectl_cell(t, "%s", json_is_true(json_object_get(row, "is_drop")) ? "drop" : "    ");
+		ectl_cell(t, "%s", ctl_text_of(row, "meaning"));
 	}
-	free(row);
+	json_decref(rows);
 	ectl_table_print(t, "");
 	putchar('\n');
 }
@@ -278,9 +304,45 @@ static void show_watched(const msgpack_object *r, const json_t *now, bool is_top
 	show_totals(now);
 	ectl_show_outcomes(r, "service", is_top ? TOP_ROWS : 0);
 	putchar('\n');
+	if (json_object_get(now, "nodes"))
+		show_node_rates(json_object_get(now, "nodes"), is_top);
 	show_rates(json_object_get(now, "services"), "SERVICE", "service", is_top);
 	show_rates(json_object_get(now, "backends"), "BACKEND", "spec", is_top);
 	show_reason_rates(json_object_get(now, "reasons"), is_top);
+}
+
+/* The one node's result, or the sum of all. With `last`, which keeps each node's previous result, it also has rates.
+ * They are computed for each node, so that a node that comes or goes causes no jump. */
+static json_t *gather(const struct ectl_line *l, const struct ectl_replies *all, json_t *last)
+{
+	json_t *sum = ectl_need(json_object());
+
+	for (const struct ectl_reply *r = all->reply; r < all->reply + all->count; r++) {
+		json_t *now = r->result ? ectl_need(ctl_to_json(r->result)) : NULL;
+
+		if (now && last) {
+			add_rates(now, json_object_get(last, r->node) ?: now);
+			json_object_set_nocheck(last, r->node, now);
+		}
+		if (now && l->is_all)
+			ectl_stats_add(sum, r, now);
+		else if (now)
+			json_object_update(sum, now);
+		json_decref(now);
+	}
+	if (l->is_all && l->is_json)
+		ectl_report_missing(all, sum);
+	return sum;
+}
+
+/* Outcomes hold for the whole mesh, so any node's will do. */
+static const msgpack_object *first_result(const struct ectl_replies *all)
+{
+	const struct ectl_reply *r = all->reply;
+
+	while (!r->result)
+		r++;
+	return r->result;
 }
 
 static int watch(const struct ectl_line *l, struct ctl_client *c, bool is_top, struct err *e)
@@ -288,30 +350,28 @@ static int watch(const struct ectl_line *l, struct ctl_client *c, bool is_top, s
 	const struct stats_options *o = l->options;
 	uint64_t times = o->count ? o->count : UINT64_MAX;
 	struct timespec pause = {.tv_sec = (time_t)(o->interval_s ? o->interval_s : 1)};
-	json_t *before = NULL, *now;
+	json_t *last = ectl_need(json_object()), *now;
 	int rc = 0;
 
 	for (uint64_t i = 0; i <= times && !ferror(stdout); i++) {
-		const msgpack_object *result;
+		const struct ectl_replies *all;
 
 		if (i)
 			nanosleep(&pause, NULL);
-		rc = ectl_call(c, "stats", &l->args, &result, e);
+		rc = ectl_read(l, c, "stats", &l->args, &all, e);
 		if (rc)
 			break;
-		now = ectl_need(ctl_to_json(result));
-		if (before) {
-			add_rates(now, before);
-			if (l->is_json)
-				ectl_print_json_line(now);
-			else
-				show_watched(result, now, is_top);
-			fflush(stdout); /* an error stays with the stream: the loop's condition */
+		now = gather(l, all, last);
+		if (i && l->is_json) {
+			ectl_print_json_line(now);
+		} else if (i) {
+			show_watched(first_result(all), now, is_top);
+			ectl_report_missing(all, NULL);
 		}
-		json_decref(before);
-		before = now;
+		fflush(stdout); /* an error stays with the stream: the loop's condition */
+		json_decref(now);
 	}
-	json_decref(before);
+	json_decref(last);
 	return rc;
 }
 
@@ -319,10 +379,25 @@ static int run_stats(const struct ectl_line *l, struct ctl_client *c, enum ectl_
 		     struct err *e)
 {
 	const struct stats_options *o = l->options;
+	const struct ectl_replies *all;
+	json_t *stats;
+	int rc;
 
+	(void)ret_exit;
 	if (o->interval_s || o->count)
 		return watch(l, c, false, e);
-	return ectl_ask_once(l, c, ret_exit, e);
+	rc = ectl_read(l, c, "stats", &l->args, &all, e);
+	if (rc)
+		return rc;
+	stats = gather(l, all, NULL);
+	if (l->is_json) {
+		ectl_print_json(stats);
+		return 0;
+	}
+	show_once(stats);
+	ectl_report_missing(all, NULL);
+	json_decref(stats);
+	return 0;
 }
 
 static int run_top(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
@@ -338,7 +413,8 @@ static int run_top(const struct ectl_line *l, struct ctl_client *c, enum ectl_ex
 	{"watch", "DURATION", watch_help, ECTL_OWN(struct stats_options, interval_s),              \
 	 .unit = ECTL_SECONDS, .max = INTERVAL_MAX_S, .implied = "1s"},                            \
 	{"count", "N", "stop after N updates (default: run until interrupted)",                    \
-	 ECTL_OWN(struct stats_options, count), .max = 1000000000}
+	 ECTL_OWN(struct stats_options, count), .max = 1000000000},                                \
+	ECTL_NODE_OPTIONS("add up the counters of all nodes")
 /* clang-format on */
 
 const struct ectl_command ectl_stats_commands[] = {
@@ -351,7 +427,6 @@ const struct ectl_command ectl_stats_commands[] = {
 	 .option = {OPTIONS(
 		 "show rates at this interval (default: 1s); with --json, one object per line")},
 	 .options_bytes = sizeof(struct stats_options),
-	 .show = show,
 	 .run = run_stats},
 	{0},
 };
@@ -363,7 +438,6 @@ const struct ectl_command ectl_top_commands[] = {
 	 .example = "edgectl top",
 	 .option = {OPTIONS("time between updates (default: 1s)")},
 	 .options_bytes = sizeof(struct stats_options),
-	 .show = show,
 	 .run = run_top},
 	{0},
 };

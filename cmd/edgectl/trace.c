@@ -39,9 +39,9 @@ const struct ectl_command ectl_trace_commands[] = {
 	 .option = {{"cid", "HEX",
 		     "trace a packet of an open QUIC connection with this connection id",
 		     ECTL_PARAM(cid)},
-		    {"node", "NODE", "fail unless the command runs on this node",
-		     ECTL_PARAM(node)}},
+		    ECTL_NODE_OPTIONS("trace the packet on every node")},
 	 .show = show,
+	 .run = ectl_ask_nodes,
 	 .judge = judge},
 	{0},
 };

@@ -368,6 +368,8 @@ int main(int argc, char **argv)
 		watchdog_failed(e.text);
 		return EXIT_USAGE;
 	}
+	cfg.conf_path = opts.conf_path;
+	cfg.control_path = conf.control;
 	if (conf.warning[0])
 		log_startup_error("edgefwd: warning", conf.warning);
 	if (!opts.is_detach && machine_is_copy(&conf, why)) {

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "edge/base/log.h"
+#include "edge/os/run.h"
 
 #define PROGRAM "edgemon"
 #define PATH_MAX_BYTES 512
@@ -27,34 +28,6 @@ struct monitor {
 	unsigned int open_handles;
 	bool is_running, is_stopping;
 };
-
-/* Without root, edged may be unable to enter a parent of its working directory, such as /root. */
-static void make_relative(char *path)
-{
-	char cwd[PATH_MAX_BYTES];
-	size_t len = getcwd(cwd, sizeof(cwd)) ? strlen(cwd) : 0;
-
-	if (len < 2 || strncmp(path, cwd, len) != 0 || path[len] != '/')
-		return;
-	path[0] = '.';
-	memmove(path + 1, path + len, strlen(path + len) + 1);
-}
-
-/* Beside this program, also when that was replaced on disk while it runs. */
-static void find_program(struct monitor *m)
-{
-	char self[PATH_MAX_BYTES];
-	ssize_t len = readlink("/proc/self/exe", self, sizeof(self) - 1);
-	char *slash;
-
-	self[len > 0 ? len : 0] = 0;
-	slash = strrchr(self, '/');
-	if (slash)
-		slash[1] = 0;
-	snprintf(m->program, sizeof(m->program), "%s%s", slash ? self : "", PROGRAM);
-	if (access(m->program, X_OK))
-		make_relative(m->program);
-}
 
 static void on_closed(uv_handle_t *h)
 {
@@ -161,7 +134,7 @@ struct monitor *monitor_start(uv_loop_t *uv, const char *listen, monitor_connect
 	snprintf(m->listen, sizeof(m->listen), "%s", listen);
 	m->connect_cb = connect_cb;
 	m->connect_arg = arg;
-	find_program(m);
+	run_find_own(PROGRAM, m->program, sizeof(m->program));
 	m->pause_ms = MONITOR_PAUSE_MS;
 	uv_timer_init(uv, &m->timer);
 	m->timer.data = m;

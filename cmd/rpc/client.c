@@ -231,16 +231,15 @@ static void end_strings(const msgpack_object *o)
 	}
 }
 
-static int open_answer(struct ctl_client *c, size_t len, uint64_t id,
-		       const msgpack_object **ret_result, struct err *e)
+int ctl_reply_open(uint8_t *buf, size_t len, uint64_t id, const char *sender,
+		   msgpack_unpacked *ret_result, struct err *e)
 {
-	msgpack_unpacked *result = &c->result[c->current];
 	struct mp_reader r;
 	uint64_t kind, got;
 	size_t count, off;
 
-	mp_reader_init(&r, c->buf, len);
-	if (mp_check(c->buf, len) || mp_read_array(&r, 4, &count) || count != 4 ||
+	mp_reader_init(&r, buf, len);
+	if (mp_check(buf, len) || mp_read_array(&r, 4, &count) || count != 4 ||
 	    mp_read_uint(&r, 1, &kind) || kind != 1 || mp_read_uint(&r, UINT64_MAX, &got))
 		goto bad;
 	/* Id 0: about the connection, not about our request. */
@@ -249,18 +248,16 @@ static int open_answer(struct ctl_client *c, size_t len, uint64_t id,
 			       ? refused(&r, e)
 			       : err_set(e, -EBADMSG,
 					 "edged at %s sent a response to a different request",
-					 c->path);
+					 sender);
 	if (got != id || mp_read_nil(&r))
 		goto bad;
-	off = (size_t)(r.p - c->buf);
-	if (msgpack_unpack_next(result, (const char *)c->buf, len, &off) != MSGPACK_UNPACK_SUCCESS)
+	off = (size_t)(r.p - buf);
+	if (msgpack_unpack_next(ret_result, (const char *)buf, len, &off) != MSGPACK_UNPACK_SUCCESS)
 		goto bad;
-	end_strings(&result->data);
-	if (ret_result)
-		*ret_result = &result->data;
+	end_strings(&ret_result->data);
 	return 0;
 bad:
-	return err_set(e, -EBADMSG, "edged at %s sent a malformed response", c->path);
+	return err_set(e, -EBADMSG, "edged at %s sent a malformed response", sender);
 }
 
 int ctl_call(struct ctl_client *c, const char *method, const msgpack_sbuffer *params,
@@ -268,7 +265,6 @@ int ctl_call(struct ctl_client *c, const char *method, const msgpack_sbuffer *pa
 {
 	uint64_t id = ++c->next_id;
 	msgpack_sbuffer sb;
-	msgpack_packer pk;
 	size_t len = 0;
 	int rc;
 
@@ -276,12 +272,7 @@ int ctl_call(struct ctl_client *c, const char *method, const msgpack_sbuffer *pa
 	if (rc)
 		return rc;
 	msgpack_sbuffer_init(&sb);
-	msgpack_packer_init(&pk, &sb, msgpack_sbuffer_write);
-	msgpack_pack_array(&pk, 4);
-	msgpack_pack_uint64(&pk, 0);
-	msgpack_pack_uint64(&pk, id);
-	msgpack_pack_str_with_body(&pk, method, strlen(method));
-	rc = msgpack_sbuffer_write(&sb, params->data, params->size);
+	rc = ctl_request_pack(&sb, id, method, params->data, params->size);
 	if (rc || sb.size > CTL_REQUEST_MAX) {
 		msgpack_sbuffer_destroy(&sb);
 		(void)err_set(e, -EMSGSIZE, "request is longer than %d bytes", CTL_REQUEST_MAX);
@@ -295,7 +286,11 @@ int ctl_call(struct ctl_client *c, const char *method, const msgpack_sbuffer *pa
 		return err_set(e, rc, "edged at %s: %s", c->path, strerror(-rc));
 	rc = receive(c, &len, e);
 	c->used_s = clock_ms(CLOCK_MONOTONIC) / 1000;
-	return rc ? rc : open_answer(c, len, id, ret_result, e);
+	if (!rc)
+		rc = ctl_reply_open(c->buf, len, id, c->path, &c->result[c->current], e);
+	if (!rc && ret_result)
+		*ret_result = &c->result[c->current].data;
+	return rc;
 }
 
 int ectl_call(struct ctl_client *c, const char *method, const struct ctl_args *a,

@@ -27,6 +27,10 @@ int ctl_call(struct ctl_client *c, const char *method, const msgpack_sbuffer *pa
 int ectl_call(struct ctl_client *c, const char *method, const struct ctl_args *a,
 	      const msgpack_object **ret_result, struct err *e);
 
+/* Reads a reply that came another way. As ctl_call(). The result points into buf, which is changed, as is the byte after it. */
+int ctl_reply_open(uint8_t *buf, size_t len, uint64_t id, const char *sender,
+		   msgpack_unpacked *ret_result, struct err *e);
+
 /* Keeps the last result valid during further calls, until this function is called again. */
 void ctl_keep_result(struct ctl_client *c);
 

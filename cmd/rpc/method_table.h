@@ -111,6 +111,10 @@
 	X("mesh.key", WRITE, look, ctl_mesh_key, CTL_BIT(name), CTL_BIT(verb))                     \
 	X("trace", READ, async, ctl_trace, CTL_BIT(proto) | CTL_BIT(src) | CTL_BIT(dst),           \
 	  CTL_BIT(node) | CTL_BIT(cid))                                                            \
+	X("doctor", READ, forked, ctl_doctor, 0, 0)                                                \
+	X("clients", WRITE, forked, ctl_clients, CTL_BIT(name),                                    \
+	  CTL_BIT(seconds) | CTL_BIT(count) | CTL_BIT(edge_only))                                  \
+	X("mesh.read", READ, async, ctl_mesh_read, CTL_BIT(verb) | CTL_BIT(items), CTL_BIT(node))  \
 	X("hist.on", WRITE, async, ctl_hist_on, 0, CTL_BIT(every))                                 \
 	X("hist.off", WRITE, async, ctl_hist_off, 0, 0)                                            \
 	X("hist.show", READ, async, ctl_hist_show, 0, 0)                                           \

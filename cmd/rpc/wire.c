@@ -224,3 +224,17 @@ void ctl_key_age(struct ctl_out *o, const char *key, uint64_t now_ms, uint64_t t
 {
 	ctl_key_uint_or_nil(o, key, then_ms, now_ms > then_ms ? now_ms - then_ms : 0);
 }
+
+int ctl_request_pack(msgpack_sbuffer *out, uint64_t id, const char *method, const void *params,
+		     size_t params_len)
+{
+	msgpack_packer pk;
+
+	msgpack_packer_init(&pk, out, msgpack_sbuffer_write);
+	if (msgpack_pack_array(&pk, 4) || msgpack_pack_uint64(&pk, 0) ||
+	    msgpack_pack_uint64(&pk, id) ||
+	    msgpack_pack_str_with_body(&pk, method, strlen(method)) ||
+	    msgpack_sbuffer_write(out, params, params_len))
+		return -ENOMEM;
+	return 0;
+}

@@ -17,6 +17,7 @@
 #define CTL_REQUEST_MAX                                                                            \
 	(16 << 20) /* 65,536 prefixes with their reasons, some ten thousand other things */
 #define CTL_REPLY_MAX (64u << 20)
+#define CTL_PROGRAM_S 320 /* the methods doctor and clients may take so long */
 
 /* Finds where the first value of a growing buffer ends; remembers how far it came, so that bytes are looked at once. */
 struct ctl_scan {
@@ -36,6 +37,10 @@ struct ctl_request {
 };
 /* 0 | -EBADMSG; ret_request->id is set as far as it could be read, else 0. */
 int ctl_request_read(const uint8_t *buf, size_t len, struct ctl_request *ret_request);
+
+/* Appends a request, whose parameters are packed already. 0 | -ENOMEM */
+int ctl_request_pack(msgpack_sbuffer *out, uint64_t id, const char *method, const void *params,
+		     size_t params_len);
 
 /* A reply under way. Each value goes into the innermost open map or array, which counts its values. */
 struct ctl_out {

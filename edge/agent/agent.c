@@ -228,6 +228,7 @@ static void on_health_timer(uv_timer_t *t)
 	agent_linger_tick(a);
 	agent_distant_tick(a);
 	agent_census_tick(a);
+	agent_read_expire(a);
 }
 
 /* ---- open and close */
@@ -392,6 +393,7 @@ void agent_close(struct agent *a, void (*cb)(void *arg), void *arg)
 	a->shell->close_arg = arg;
 	agent_ops_cancel(a);
 	agent_surveys_close(a);
+	agent_read_expire(a);
 	agent_census_close(a);
 	agent_drops_expire(a);
 	agent_recent_expire(a);

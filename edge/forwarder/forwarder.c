@@ -225,7 +225,7 @@ static void tick_cb(uv_timer_t *t)
 	scan_if_due(k);
 	switch_tick(k);
 	flows_tick(k);
-	keeper_return_tick(k);
+	keeper_commands_tick(k);
 	follow_syn_limits(k);
 	if (k->loop->tick_count % VERIFY_TICKS == 0)
 		keeper_if_verify(k);
@@ -373,6 +373,7 @@ static int open_parts(struct keeper *k, struct err *e)
 					  .build = k->cfg.build,
 					  .request_cb = request_cb,
 					  .look_cb = look_cb,
+					  .doctor_cb = keeper_doctor_request,
 					  .hello_cb = hello_cb,
 					  .gone_cb = gone_cb,
 					  .arg = k};

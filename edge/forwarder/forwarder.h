@@ -72,8 +72,9 @@ struct keeper_config {
 		gid_t gid;
 		uint32_t timeout_s;
 	} hook;
-	bool is_ephemeral;	/* edged may ask for FWD_RETURN */
-	const char *bgp_socket; /* NULL = none, "" = the usual ones */
+	bool is_ephemeral;		      /* edged may ask for FWD_RETURN */
+	const char *conf_path, *control_path; /* for FWD_DOCTOR; may be NULL */
+	const char *bgp_socket;		      /* NULL = none, "" = the usual ones */
 	const char *build;
 	/* The mesh device has been gone for seconds; NULL: whoever makes it brings it back. */
 	void (*lost_cb)(void *arg);

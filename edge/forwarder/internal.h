@@ -34,9 +34,9 @@ struct keeper_loop {
 	struct keeper_paths paths;
 	struct keeper_growth grow;
 	struct keeper_bgp bgp;
-	pid_t return_pid;      /* of `edgectl mesh return`; 0 = it is not running */
-	uint32_t filled_ticks; /* beside another ABI: our maps are ready since so many */
-	bool is_switch_stuck;  /* said so */
+	pid_t return_pid, doctor_pid; /* of commands.c; 0 = not running */
+	uint32_t filled_ticks;	      /* beside another ABI: our maps are ready since so many */
+	bool is_switch_stuck;	      /* said so */
 	uint32_t gone_ticks;
 	bool is_vip_route_gone;
 	uint64_t repaired_ms; /* when announce routes were last restored without waiting */
@@ -57,9 +57,10 @@ void keeper_update(struct keeper *k, enum keeper_occasion occasion);
 /* grow.c: returns 1 if the answer comes later. */
 int keeper_grow_request(struct keeper *k, const struct fwd_msg *msg, uint64_t peer);
 
-/* return.c */
+/* commands.c */
 int keeper_return_request(struct keeper *k, struct err *e);
-void keeper_return_tick(struct keeper *k);
+int keeper_doctor_request(int fd, struct err *e, void *keeper);
+void keeper_commands_tick(struct keeper *k);
 
 /* bgp.c: likewise. */
 int keeper_bgp_request(struct keeper *k, const struct fwd_msg *msg, uint64_t peer, struct err *e);

@@ -30,6 +30,9 @@ enum fwd_kind {
 	FWD_MAPS, /* carries the fds again, before the reply to FWD_GROW_SWITCH */
 	FWD_BGP, /* data: some struct ip_prefix. The reply has a struct bgp_answer, or no data if it is unknown */
 	FWD_RETURN, /* of an ephemeral node that is cut off: runs `edgectl mesh return`, and does not wait */
+	/* The only request of a connection, without FWD_HELLO. The connection becomes the output of `edgectl --json doctor`, or gets an
+	 * FWD_REPLY with an error. */
+	FWD_DOCTOR,
 };
 enum fwd_grow_verb {
 	FWD_GROW_LOAD =

@@ -204,6 +204,12 @@ static void request(struct peer *p, const struct fwd_msg *msg)
 	struct keeper_sock *s = p->sock;
 	struct err e = {};
 
+	if (s->served != p->id && msg->kind == FWD_DOCTOR && s->cfg.doctor_cb) {
+		if (s->cfg.doctor_cb(p->fd, &e, s->cfg.arg))
+			answer(p, msg->seq, e.code, e.text);
+		drop(p);
+		return;
+	}
 	if (s->served != p->id) {
 		answer(p, msg->seq, -ENOTCONN, "the first request must be HELLO");
 		return;

@@ -33,6 +33,8 @@ struct keeper_sock_config {
 	int (*request_cb)(const struct fwd_msg *msg, uint64_t peer, struct err *e, void *arg);
 	/* FWD_TRACE, FWD_TROUBLE: 0 with the answer in reply, or negative errno. NULL = such requests are unknown. */
 	int (*look_cb)(const struct fwd_msg *msg, struct fwd_msg *reply, struct err *e, void *arg);
+	/* FWD_DOCTOR: 0 if another process now has a copy of the connection, or negative errno. May be NULL. */
+	int (*doctor_cb)(int fd, struct err *e, void *arg);
 	void (*hello_cb)(void *arg); /* a peer of this ABI is about to get the maps; may be NULL */
 	void (*gone_cb)(void *arg);  /* the peer that was served is gone */
 	void *arg;

@@ -72,10 +72,32 @@ static int encode_cut(const struct flow_message *m, uint8_t *buf, size_t cap)
 	return model_pack_end(&p);
 }
 
+static int encode_read(const struct flow_message *m, uint8_t *buf, size_t cap)
+{
+	struct model_packer p;
+
+	model_pack_begin(&p, buf, cap, m->is_reply ? 8 : 5);
+	model_pack_key_uint(&p, m->is_reply ? "r" : "q", m->id);
+	model_pack_key_uint(&p, "R", m->read.rights);
+	model_pack_key_uint(&p, "I", m->read.piece);
+	model_pack_key_bin(&p, "D", m->read.data, m->read.bytes);
+	if (m->is_reply) {
+		model_pack_key_uint(&p, "p", m->is_pending);
+		model_pack_key_uint(&p, "N", m->read.piece_count);
+		model_pack_key_uint(&p, "W", m->read.whole_bytes);
+		model_pack_key_uint(&p, "E", m->read.error);
+	} else {
+		model_pack_key_uint(&p, "B", m->read.burst);
+	}
+	return model_pack_end(&p);
+}
+
 int flow_message_encode(const struct flow_message *m, uint8_t *buf, size_t cap)
 {
 	struct model_packer p;
 
+	if (m->read.rights)
+		return encode_read(m, buf, cap);
 	if (m->change_id)
 		return encode_cut(m, buf, cap);
 	model_pack_begin(&p, buf, cap, m->is_reply ? 4u + m->is_list : m->scope ? 9 : 4);
@@ -134,6 +156,17 @@ static int read_hashes(struct mp_reader *r, void *to)
 	return 0;
 }
 
+static int read_data(struct mp_reader *r, void *to)
+{
+	struct flow_read *read = to;
+	const uint8_t *data;
+
+	if (mp_read_bin(r, sizeof(read->data), &data, &read->bytes))
+		return -EBADMSG;
+	memcpy(read->data, data, read->bytes);
+	return 0;
+}
+
 int flow_message_decode(const uint8_t *buf, size_t len, struct flow_message *ret_message)
 {
 	struct flow_message m = {0};
@@ -159,6 +192,13 @@ int flow_message_decode(const uint8_t *buf, size_t len, struct flow_message *ret
 		MODEL_UINT("i", m.cut.finished, UINT32_MAX),
 		MODEL_UINT("x", m.cut.reset, UINT32_MAX),
 		MODEL_UINT("w", m.cut.is_complete, 1),
+		MODEL_UINT("R", m.read.rights, FLOW_ROOT),
+		MODEL_UINT("I", m.read.piece, FLOW_PIECES_MAX),
+		MODEL_UINT("B", m.read.burst, FLOW_BURST_MAX),
+		MODEL_UINT("N", m.read.piece_count, FLOW_PIECES_MAX),
+		MODEL_UINT("W", m.read.whole_bytes, FLOW_READ_BYTES_MAX),
+		MODEL_UINT("E", m.read.error, 4095),
+		MODEL_OTHER("D", m.read, read_data),
 		{0},
 	};
 

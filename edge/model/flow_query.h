@@ -32,10 +32,27 @@ struct flow_cut {
 	bool is_complete;
 };
 
+/* A read carries a request of the control socket to another node. The reply is compressed and comes back in pieces. */
+#define FLOW_PIECE_BYTES 640	       /* a message must fit RECORD_VALUE_MAX */
+#define FLOW_READ_BYTES_MAX (4u << 20) /* of a reply, before it is compressed */
+#define FLOW_PIECES_MAX (FLOW_READ_BYTES_MAX / FLOW_PIECE_BYTES + 16)
+#define FLOW_BURST_MAX 64
+enum flow_rights { FLOW_NO_READ, FLOW_READER, FLOW_OPERATOR, FLOW_ROOT };
+struct flow_read {
+	uint8_t rights; /* of the user that asks; a reply repeats them */
+	uint32_t piece; /* the first one that a query wants, or the one that a reply has */
+	uint32_t burst; /* query: the number of pieces that it wants */
+	uint32_t piece_count, whole_bytes; /* reply: of the complete reply */
+	uint16_t error;			   /* reply: an errno in place of the piece, or 0 */
+	size_t bytes;
+	uint8_t data[FLOW_PIECE_BYTES]; /* the request, or the piece */
+};
+
 struct flow_message {
 	uint64_t id; /* chosen by the sender of the query, repeated in the reply */
 	bool is_reply;
-	uint32_t change_id; /* not 0: the query asks only for `cut`, and the reply has it */
+	struct flow_read read; /* if it has rights, the message has nothing else but is_pending */
+	uint32_t change_id;    /* not 0: the query asks only for `cut`, and the reply has it */
 	/* Of a query. It names backends by token, or names a drain. */
 	uint32_t max_age_ms; /* the counts must come from a walk that began at most so long ago */
 	uint32_t token[FLOW_QUERY_TOKENS_MAX];

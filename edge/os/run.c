@@ -4,10 +4,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdbool.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -141,4 +143,34 @@ int run_program_within(int limit_s, const char *const *argv, const char *input, 
 int run_quietly(int limit_s, const char *const *argv, char *out, size_t cap)
 {
 	return run(limit_s, argv, NULL, -1, out, cap, NULL);
+}
+
+/* Without root, edged may be unable to enter a parent of its working directory, such as /root. */
+static void make_relative(char *path)
+{
+	char cwd[PATH_MAX];
+	size_t len = getcwd(cwd, sizeof(cwd)) ? strlen(cwd) : 0;
+
+	if (len < 2 || strncmp(path, cwd, len) != 0 || path[len] != '/')
+		return;
+	path[0] = '.';
+	memmove(path + 1, path + len, strlen(path + len) + 1);
+}
+
+const char *run_find_own(const char *name, char *path, size_t cap)
+{
+	static const char *const folders[] = {"", "../bin/", "../sbin/"};
+	char self[PATH_MAX] = "";
+	char *slash =
+		readlink("/proc/self/exe", self, sizeof(self) - 1) > 0 ? strrchr(self, '/') : NULL;
+
+	for (size_t i = 0; slash && i < sizeof(folders) / sizeof(folders[0]); i++) {
+		snprintf(path, cap, "%.*s/%s%s", (int)(slash - self), self, folders[i], name);
+		if (access(path, X_OK))
+			make_relative(path);
+		if (!access(path, X_OK))
+			return path;
+	}
+	snprintf(path, cap, "%s", name);
+	return path;
 }

@@ -27,4 +27,8 @@ int run_quietly(int limit_s, const char *const *argv, char *out, size_t cap);
  * With env, the program has that environment, its own process group and no other descriptor. */
 pid_t run_start(const char *path, const char *const *argv, char *const *env, const int fd[3]);
 
+/* The path of another of edge's programs: beside this one, or in the neighbouring bin or sbin. If it is in none of these, the bare
+ * name, for a search in PATH. Returns `path`. */
+const char *run_find_own(const char *name, char *path, size_t cap);
+
 #endif

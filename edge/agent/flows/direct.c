@@ -94,7 +94,12 @@ void agent_flows_recv(struct agent *a, const struct node_id *sender, const struc
 	} else if (m.is_reply) {
 		agent_survey_reply(a, sender, &m);
 	} else {
-		agent_flows_reply(a, sender, &m, &reply);
-		send_message(a, from, envelope.tag ? sender : NULL, &reply);
+		uint32_t end = m.read.piece + m.read.burst;
+
+		/* Only a read can get several replies. */
+		do {
+			agent_flows_reply(a, sender, &m, &reply);
+			send_message(a, from, envelope.tag ? sender : NULL, &reply);
+		} while (++m.read.piece < end && m.read.piece < reply.read.piece_count);
 	}
 }

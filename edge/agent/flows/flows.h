@@ -60,6 +60,42 @@ int agent_drain_progress(struct agent *a, const struct agent_drain_request *requ
 int agent_node_rm_checked(struct agent *a, const char *name, const struct agent_order *order,
 			  const struct agent_request *q, struct err *e);
 
+/* ---- read.c: sends one request of the control socket to other nodes, and collects their replies */
+#define AGENT_READ_BYTES_MAX (48u << 20) /* of all replies together */
+struct agent_read_reply {
+	struct node_id id;
+	char name[MODEL_NAME_MAX], region[MODEL_NAME_MAX];
+	/* 0, or one of the errors that cmd/control/remote.c explains */
+	int status;
+	uint8_t *data;
+	size_t bytes;
+};
+struct agent_read_request {
+	const char *node; /* NULL = all; this node then comes first */
+	const void *data;
+	size_t bytes;
+	enum flow_rights rights;
+	uint32_t timeout_ms;
+};
+/* The replies are valid during the call. */
+typedef void agent_read_cb(const struct agent_read_reply *reply, size_t count, void *arg);
+/* -ENOENT, -EBUSY, -EMSGSIZE, -ENOMEM: cb is not called. */
+int agent_read(struct agent *a, const struct agent_read_request *request, agent_read_cb *cb,
+	       void *arg, struct err *e);
+
+/* ---- read_jobs.c: the other node's side */
+struct agent_read_job {
+	uint64_t number;
+	const uint8_t *data;
+	size_t bytes;
+	enum flow_rights rights;
+	bool is_from_writer; /* `service_writers` includes the node that asks */
+};
+/* It calls agent_read_answer() once, during the call or later. Otherwise the asker's time runs out. */
+typedef void agent_read_server(const struct agent_read_job *job, void *arg);
+void agent_read_set_server(struct agent *a, agent_read_server *server, void *arg); /* or NULL */
+void agent_read_answer(struct agent *a, uint64_t number, const void *data, size_t bytes);
+
 /* ---- recent.c: the outcomes that workers have reported */
 #define AGENT_HISTORY_MINUTES 60
 struct agent_figures {

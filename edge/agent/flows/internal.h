@@ -54,7 +54,25 @@ struct agent_drops {
 	uint64_t tick; /* counts from when the maps were opened */
 };
 
+#define READ_JOBS_MAX 32
+struct agent_reads {
+	agent_read_server *server; /* or NULL */
+	void *server_arg;
+	struct read_job {
+		uint64_t number; /* 0 = the slot is free */
+		struct node_id asker;
+		uint64_t query_id, asked_ms;
+		bool is_answered;
+		uint16_t error;
+		uint8_t *packed; /* the compressed reply */
+		size_t packed_bytes, whole_bytes;
+	} job[READ_JOBS_MAX];
+	uint64_t last_number;
+	size_t asking, asking_readers; /* this node's own open reads */
+};
+
 struct flows_state {
+	struct agent_reads reads;
 	struct agent_drops drops;
 	struct agent_recent recent;
 	struct agent_traffic traffic;
@@ -75,6 +93,11 @@ void agent_flows_reply(struct agent *a, const struct node_id *asker,
 		       const struct flow_message *query, struct flow_message *ret_reply);
 /* Does this node's view have the drain with this override key? */
 bool agent_drain_is_in_view(struct agent *a, const char *drain);
+
+/* ---- read_jobs.c: this node's side of a read */
+void agent_read_piece(struct agent *a, const struct node_id *asker,
+		      const struct flow_message *query, struct flow_message *ret_reply);
+void agent_read_expire(struct agent *a); /* frees everything if the agent is closing */
 
 /* ---- cut.c */
 struct census_use;
@@ -132,16 +155,19 @@ struct survey_query {
 	struct flow_message message; /* the query; the reply once has_reply is set */
 	bool has_reply;
 	/* The survey's own. */
-	bool is_over;
+	bool is_over, is_pending;
 	uint8_t tries; /* since the node last replied */
 	uint64_t due_ms;
 };
+enum survey_step { SURVEY_WAIT, SURVEY_ASK_AGAIN, SURVEY_DONE };
 struct survey_config {
 	struct survey_query *query; /* borrowed until the callback; zero but for node and message */
 	size_t query_count;
 	uint32_t max_age_ms, timeout_ms;
 	bool is_patient;      /* a silent node is asked until the timeout */
 	bool awaits_recovery; /* a node that is not alive is asked when it is alive again */
+	/* For replies in pieces, or NULL. It gets each reply to query i, and updates that query's message. */
+	enum survey_step (*take)(size_t i, const struct flow_message *reply, void *arg);
 	void (*cb)(void *arg);
 	void *arg;
 };

@@ -368,6 +368,10 @@ void agent_flows_reply(struct agent *a, const struct node_id *asker,
 	struct flow_message r = {
 		.id = query->id, .is_reply = true, .count_count = query->token_count};
 
+	if (query->read.rights) {
+		agent_read_piece(a, asker, query, ret_reply);
+		return;
+	}
 	if (query->change_id) {
 		r.change_id = query->change_id;
 		r.is_pending = !count_cut(a, query, &r.cut);

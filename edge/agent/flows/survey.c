@@ -10,6 +10,7 @@
 #define WINDOW 32    /* open queries of one survey: their replies must not crowd out gossip */
 #define RETRY_MS 250 /* without a reply */
 #define TRIES 4	     /* a node that let all of them pass gets only one in later surveys */
+#define READ_TRIES 5 /* of a read, whose user waits for the nodes that have just died */
 #define PENDING_MS                                                                                 \
 	10 /* after a pending reply, plus a quarter of the time that the survey has taken */
 
@@ -66,8 +67,16 @@ static void take_reply(struct agent *a, const struct survey *s, struct survey_qu
 
 	q->tries = 0;
 	q->due_ms = now_ms + PENDING_MS + (now_ms - s->begun_ms) / 4;
+	q->is_pending = reply->is_pending;
 	if (reply->is_pending)
 		return;
+	if (s->cfg.take) {
+		enum survey_step step = s->cfg.take((size_t)(q - s->cfg.query), reply, s->cfg.arg);
+
+		q->due_ms = now_ms + (step == SURVEY_WAIT ? RETRY_MS : 0);
+		q->is_over = step == SURVEY_DONE;
+		return;
+	}
 	q->message = *reply;
 	q->has_reply = q->is_over = true;
 }
@@ -88,12 +97,15 @@ static void ask(struct agent *a, const struct survey *s, size_t i)
 	} else if (!a->loop || !agent_direct_addr(a, &q->node, &to)) {
 		q->is_over = !s->cfg.awaits_recovery;
 		q->due_ms = now_ms + RETRY_MS;
-	} else if (!s->cfg.is_patient &&
+	} else if (s->cfg.take && q->tries >= READ_TRIES) {
+		q->is_over = true;
+	} else if (!s->cfg.take && !s->cfg.is_patient &&
 		   q->tries >= (find_silent(&a->flows->surveys, &q->node) ? 1 : TRIES)) {
 		note_silent(&a->flows->surveys, &q->node);
 		q->is_over = true;
 	} else {
 		q->tries++;
+		q->is_pending = false;
 		q->due_ms = now_ms + RETRY_MS;
 		agent_direct_ask(a, &q->node, &to, &q->message);
 	}
@@ -105,7 +117,7 @@ static void ask(struct agent *a, const struct survey *s, size_t i)
 static uint64_t advance(struct agent *a, struct survey *s)
 {
 	uint64_t now_ms = agent_now_ms(a), due_ms = s->begun_ms + s->cfg.timeout_ms;
-	size_t open = 0;
+	size_t open = 0, waiting = 0;
 
 	if (now_ms >= due_ms)
 		return 0;
@@ -118,11 +130,15 @@ static uint64_t advance(struct agent *a, struct survey *s)
 			s->first_open += i == s->first_open;
 			continue;
 		}
-		open++;
+		/* A read can take seconds on each node, so the next nodes begin meanwhile. */
+		if (s->cfg.take && q->is_pending)
+			waiting++;
+		else
+			open++;
 		if (q->due_ms < due_ms)
 			due_ms = q->due_ms;
 	}
-	return open ? due_ms : 0;
+	return open || waiting ? due_ms : 0;
 }
 
 static void finish(struct survey *s)

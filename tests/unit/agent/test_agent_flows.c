@@ -491,6 +491,118 @@ static void test_trend_when_reports_arrive_then_has_their_rates(void **state)
 	node_stop(*state);
 }
 
+/* ---- reads */
+
+static uint8_t noise[FLOW_READ_BYTES_MAX + 1]; /* it does not compress */
+static size_t served_bytes, served_count;
+static int read_status;
+
+static void serve_noise(const struct agent_read_job *job, void *arg)
+{
+	(void)arg;
+	served_count++;
+	if (served_bytes)
+		agent_read_answer(current->agent, job->number, noise, served_bytes);
+}
+
+static void on_read(const struct agent_read_reply *reply, size_t count, void *arg)
+{
+	(void)arg;
+	is_counted = true;
+	read_status = reply[count - 1].status;
+	if (read_status)
+		return;
+	assert_int_equal(reply[count - 1].bytes, served_bytes);
+	assert_memory_equal(reply[count - 1].data, noise, served_bytes);
+}
+
+static void begin_read(size_t bytes)
+{
+	const struct agent_read_request request = {
+		.data = "?", .bytes = 1, .rights = FLOW_ROOT, .timeout_ms = 600000};
+	struct err e;
+
+	randombytes_buf(noise, bytes);
+	served_bytes = bytes;
+	served_count = 0;
+	is_counted = false;
+	agent_read_set_server(current->agent, serve_noise, NULL);
+	assert_int_equal(agent_read(current->agent, &request, on_read, NULL, &e), 0);
+	go_on(0);
+}
+
+/* This node also plays the peer: it gets the query back, and each piece of its reply arrives unless it is lost. */
+static void echo_burst(const struct node_id *peer, const struct flow_message *asked,
+		       uint32_t loss_pct)
+{
+	struct flow_message one = *asked, reply;
+
+	one.read.burst = 1;
+	for (uint32_t i = 0; i < asked->read.burst; i++, one.read.piece++) {
+		receive(peer, &one);
+		reply = last_sent();
+		if (i && !reply.read.piece_count)
+			break;
+		if (rand() % 100 >= (int)loss_pct) /* NOLINT(cert-msc30-c,cert-msc50-cpp): seeded */
+			receive(peer, &reply);
+	}
+}
+
+static int read_through(const struct node_id *peer, size_t bytes, uint32_t loss_pct)
+{
+	begin_read(bytes);
+	while (!is_counted) {
+		const struct flow_message asked = last_sent();
+
+		echo_burst(peer, &asked, loss_pct);
+		go_on(250);
+	}
+	return read_status;
+}
+
+static void test_read_when_pieces_are_lost_then_the_reply_is_whole(void **state)
+{
+	struct node_id peer = start_with_peer(*state);
+
+	srand(1); /* NOLINT(cert-msc32-c,cert-msc51-cpp): the losses must repeat */
+	assert_int_equal(read_through(&peer, 1, 0), 0);
+	assert_int_equal(read_through(&peer, 100000, 30), 0);
+	assert_int_equal(served_count, 2); /* once for each node */
+	assert_int_equal(read_through(&peer, FLOW_READ_BYTES_MAX + 1, 0), -EMSGSIZE);
+	node_stop(*state);
+}
+
+static void test_read_when_peer_is_older_or_silent_then_says_which(void **state)
+{
+	struct node_id peer = start_with_peer(*state);
+
+	begin_read(1);
+	receive(&peer, &(struct flow_message){.id = last_sent().id, .is_reply = true});
+	go_on(0);
+	assert_int_equal(read_status, -ENOSYS);
+	begin_read(1);
+	for (int i = 0; i < 5; i++)
+		go_on(250);
+	assert_int_equal(read_status, -ETIMEDOUT);
+	node_stop(*state);
+}
+
+static void test_read_when_one_node_asks_too_much_then_others_are_served(void **state)
+{
+	struct flow_message m = {.read = {.rights = FLOW_READER, .burst = 1, .bytes = 1}};
+
+	node_ready(*state);
+	served_bytes = served_count = 0;
+	agent_read_set_server(current->agent, serve_noise, NULL);
+	for (m.id = 1; m.id <= 100; m.id++)
+		receive(&(struct node_id){{7}}, &m);
+	assert_int_equal(last_sent().read.error, EBUSY);
+	assert_int_equal(served_count, 8);
+	receive(&(struct node_id){{8}}, &m);
+	assert_true(last_sent().is_pending);
+	node_stop(*state);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -502,6 +614,9 @@ int main(void)
 		CASE(test_reply_when_a_drain_is_named_then_confirms_it_only_once_written),
 		CASE(test_count_when_replies_are_lost_or_pending_then_asks_again),
 		CASE(test_count_when_a_node_never_replies_then_unknown_and_soon_given_up),
+		CASE(test_read_when_pieces_are_lost_then_the_reply_is_whole),
+		CASE(test_read_when_peer_is_older_or_silent_then_says_which),
+		CASE(test_read_when_one_node_asks_too_much_then_others_are_served),
 		CASE(test_relay_when_a_query_has_an_envelope_then_it_takes_one_further_leg),
 		CASE(test_trend_when_reports_arrive_then_has_their_rates),
 		CASE(test_recent_when_connections_prove_unserved_then_the_share_follows),

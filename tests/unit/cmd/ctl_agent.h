@@ -26,6 +26,37 @@ int agent_flows_count(struct agent *a, const struct agent_flows_request *request
 }
 
 /* The fake mesh has no flows. tests/net/monitoring/test_outcomes.sh tests the figures. */
+/* Reads: a test calls the server as another node would. This node reaches no other node. */
+static struct {
+	agent_read_server *server;
+	void *arg;
+	uint8_t reply[4096];
+	size_t reply_bytes;
+} fake_reads;
+
+void agent_read_set_server(struct agent *a, agent_read_server *server, void *arg)
+{
+	(void)a;
+	fake_reads.server = server;
+	fake_reads.arg = arg;
+}
+
+void agent_read_answer(struct agent *a, uint64_t number, const void *data, size_t bytes)
+{
+	(void)a, (void)number;
+	assert_true(bytes < sizeof(fake_reads.reply));
+	memcpy(fake_reads.reply, data, bytes);
+	fake_reads.reply_bytes = bytes;
+}
+
+int agent_read(struct agent *a, const struct agent_read_request *request, agent_read_cb *cb,
+	       void *arg, struct err *e)
+{
+	(void)a, (void)request, (void)cb, (void)arg;
+	return err_set(e, -ENOSYS, "made up");
+}
+
+/* The fake mesh has no traffic. tests/net/monitoring/test_outcomes.sh tests the figures. */
 struct agent_figures agent_recent(const struct agent *a, const char *service,
 				  const struct node_id *node, uint32_t token)
 {

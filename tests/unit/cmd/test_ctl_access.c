@@ -91,7 +91,7 @@ static bool only_reads(const char *method)
 	snprintf(word, sizeof(word), " %s ", method);
 	return strstr(method, ".list") || strstr(method, ".show") ||
 	       strstr(" status export stats history reach events verify plan converged trace "
-		      "mesh.tokens change.guard "
+		      "mesh.tokens change.guard doctor mesh.read "
 		      "drain.progress ",
 		      word);
 }
