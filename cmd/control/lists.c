@@ -295,6 +295,7 @@ void ctl_put_backend(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 	put_quic_id(l, idx, o);
 	ctl_key_bool(o, "is_summary", n->is_summary);
 	ctl_key_text(o, "check", n->is_summary ? "" : model_check_text(&model.check, check));
+	ctl_key_bool(o, "is_check_inherited", model.inherits_check);
 	ctl_key_text(o, "health", ctl_look_health(l, idx));
 	ctl_key_text(o, "why", h.why);
 	ctl_key_age(o, "changed_ms", l->unix_ms, h.changed_unix_ms);

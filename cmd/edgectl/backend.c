@@ -228,7 +228,8 @@ static void show_one(const msgpack_object *r)
 	ectl_line("health    %s%s, since %s", ectl_text(b, "health", text), flags(b),
 		  ectl_ago(b, "changed_ms", age));
 	ectl_show_drains(r, ectl_text(b, "spec", text));
-	ectl_line("check     %s", ectl_text(b, "check", text));
+	ectl_line("check     %s%s", ectl_text(b, "check", text),
+		  ectl_bool(b, "is_check_inherited") ? " (the service's default)" : "");
 	if (ectl_text(b, "why", text)[0])
 		ectl_line("result    %s", text);
 	show_checked(b);

@@ -102,16 +102,35 @@ static void show_one(const msgpack_object *r)
 	ectl_show_outcomes(r, "name", 0);
 }
 
+struct service_options {
+	const char *check;
+};
+/* clang-format off */
+#define CHECK_OPTION {"check", "SPEC", "the same as the policy check=SPEC: the health check of the backends that have none of their own", \
+		      ECTL_OWN(struct service_options, check)}
+/* clang-format on */
+
+static int add_check(struct ectl_line *l, struct err *e)
+{
+	const struct service_options *o = l->options;
+	char policy[MODEL_CHECK_TEXT_MAX];
+
+	if (!o->check)
+		return 0;
+	snprintf(policy, sizeof(policy), "check=%s", o->check);
+	return ctl_args_set(&l->args, CTL_A_policy, policy, "--check", e);
+}
+
 static int check_set(struct ectl_line *l, struct err *e)
 {
-	return ctl_args_service_set(&l->args, NULL, e);
+	return add_check(l, e) ?: ctl_args_service_set(&l->args, NULL, e);
 }
 
 static int check_add(struct ectl_line *l, struct err *e)
 {
 	struct model_service s;
 
-	if (ctl_args_service(&l->args, &s, e))
+	if (add_check(l, e) || ctl_args_service(&l->args, &s, e))
 		return -EINVAL;
 	if (!l->is_forced || !model_service_is_shared(&s))
 		return 0;
@@ -148,9 +167,11 @@ const struct ectl_command ectl_service_commands[] = {
 		     ECTL_PARAM(policy), .is_repeatable = true},
 		    {"force", NULL, "take ports of shared addresses even where the host listens",
 		     ECTL_COMMON(is_forced)},
+		    CHECK_OPTION,
 		    ECTL_IF_NEEDED,
 		    ECTL_MESSAGE,
 		    ECTL_GUARD},
+	 .options_bytes = sizeof(struct service_options),
 	 .check = check_add,
 	 .show = ectl_show_text},
 	{.noun = "service",
@@ -172,7 +193,9 @@ const struct ectl_command ectl_service_commands[] = {
 		     .is_repeatable = true},
 		    {"edge", "NODE", "use only this edge's shared addresses; all lifts the limit",
 		     ECTL_PARAM(edges), .is_repeatable = true},
+		    CHECK_OPTION,
 		    ECTL_CHANGE_OPTIONS},
+	 .options_bytes = sizeof(struct service_options),
 	 .check = check_set,
 	 .run = ectl_move_ports,
 	 .show = ectl_show_text},

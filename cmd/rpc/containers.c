@@ -64,7 +64,9 @@ static void pack_entry(msgpack_packer *pk, const struct container_entry *en)
 	msgpack_pack_uint16(pk, en->settings.weight);
 	msgpack_pack_uint16(pk, en->settings.ports.lo);
 	msgpack_pack_uint16(pk, en->settings.ports.hi);
-	pack_text(pk, model_check_text(&en->settings.check, check));
+	/* "none" stands for a container without the label, as it does in the reports of older releases. */
+	pack_text(pk,
+		  en->settings.declines_check ? "" : model_check_text(&en->settings.check, check));
 	for (const struct model_setting *s = model_settings; fields > FIXED_FIELDS; s++) {
 		if (!is_appended(s))
 			continue;
@@ -147,9 +149,10 @@ static int read_entry(struct mp_reader *r, struct container_entry *en)
 	    model_read_u16(r, UINT16_MAX, &en->settings.ports.lo) ||
 	    model_read_u16(r, UINT16_MAX, &en->settings.ports.hi) ||
 	    mp_read_text(r, check, sizeof(check)) ||
-	    model_check_parse(check, &en->settings.check, &why) ||
+	    model_check_parse(check[0] ? check : "none", &en->settings.check, &why) ||
 	    read_appended(r, fields - FIXED_FIELDS, &en->settings))
 		return -EBADMSG;
+	en->settings.declines_check = !check[0];
 	return en->container.name[0] && is_allowed(en) ? 0 : -EBADMSG;
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Reads a backend's settings from text, and converts them to and from the parameters of a request. */
 #include <errno.h>
+#include <string.h>
 
 #include "cmd/rpc/args.h"
 #include "edge/base/value.h"
@@ -47,7 +48,12 @@ int ctl_setting_parse(struct model_backend *b, const struct model_setting *s, co
 		snprintf(b->watch, sizeof(b->watch), "%s", text);
 		break;
 	case SETTING_CHECK:
-		return model_check_parse(text, &b->check, e) ? -EBADMSG : 0;
+		is_on = strcmp(text, "default") != 0;
+		if (model_check_parse(is_on ? text : "none", &b->check, e))
+			return -EBADMSG;
+		b->inherits_check = false;
+		b->declines_check = is_on && b->check.kind == MODEL_CHECK_NONE;
+		break;
 	case SETTING_TARGET:
 		return model_proxy_set(b, text, e) ? -EBADMSG : 0;
 	}

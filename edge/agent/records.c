@@ -32,6 +32,12 @@ static void on_health(struct agent *a, const struct applied *done)
 	agent_invalidate(a, AGENT_ROUTES, done->change == AGENT_URGENT ? AGENT_NOW : AGENT_SOON);
 }
 
+static void on_service(struct agent *a, const struct applied *done)
+{
+	on_fact(a, done);
+	a->backends->has_default_checks = false;
+}
+
 static void on_override(struct agent *a, const struct applied *done)
 {
 	on_fact(a, done);
@@ -86,7 +92,7 @@ static void on_claim(struct agent *a, const struct applied *done)
 /* A kind without a handler is only stored and passed on, like the kinds of later versions. */
 static const agent_record_handler handlers[UINT8_MAX + 1] = {
 	[MODEL_KIND_NODE] = on_fact,	     [MODEL_KIND_BACKEND] = on_backend,
-	[MODEL_KIND_HEALTH] = on_health,     [MODEL_KIND_SERVICE] = on_fact,
+	[MODEL_KIND_HEALTH] = on_health,     [MODEL_KIND_SERVICE] = on_service,
 	[MODEL_KIND_OVERRIDE] = on_override, [MODEL_KIND_SEED] = on_fact,
 	[MODEL_KIND_FILTER] = on_fact,	     [RECORD_KIND_REMOVAL] = on_removal,
 	[REPORT_KIND] = on_report,	     [MODEL_KIND_SEGMENT] = on_segment,

@@ -6,6 +6,7 @@
 
 #include "edge/model/fields.h"
 #include "edge/model/settings.h"
+#include "gossip/base/hash.h"
 
 #define TOKEN_MAX 0xffffffu
 
@@ -128,6 +129,15 @@ int model_port_map_read(struct mp_reader *r, void *map)
 	return 0;
 }
 
+/* An older release keeps unknown keys when it changes the check, so the record says which check was inherited. */
+static uint32_t check_hash(const struct model_check *c)
+{
+	char text[MODEL_CHECK_TEXT_MAX];
+
+	model_check_text(c, text);
+	return hash32(text, strlen(text));
+}
+
 int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap)
 {
 	struct model_packer p;
@@ -143,7 +153,8 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 				 b->is_any_container + b->is_portless + (b->weight_order != 0) +
 				 (b->label_weight != 0) + b->is_outbound +
 				 2u * (b->container_id != 0) + 2u * (b->proxy[0] != 0) +
-				 b->intake.is_standby + plain_count);
+				 b->intake.is_standby + b->inherits_check + b->declines_check +
+				 plain_count);
 	model_pack_key_text(&p, "s", b->service);
 	model_pack_key_addr(&p, "a", &b->addr);
 	model_pack_key_uint(&p, "p", b->port);
@@ -190,6 +201,10 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 	if (b->intake.is_standby)
 		model_pack_key_bool(&p, "sb", !b->is_draining);
 	model_pack_key_bool(&p, "d", b->is_draining || b->intake.is_standby);
+	if (b->inherits_check)
+		model_pack_key_uint(&p, "ih", check_hash(&b->check));
+	if (b->declines_check)
+		model_pack_key_bool(&p, "nc", true);
 	model_pack_text(&p, "c");
 	model_check_pack(&p, &b->check);
 	return model_pack_end(&p);
@@ -201,6 +216,7 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 int model_backend_decode(const uint8_t *buf, size_t len, struct model_backend *ret_backend)
 {
 	struct model_backend b = model_backend_default();
+	uint32_t inherited = 0;
 	uint8_t block = 0;
 	bool is_ready_standby = false;
 	const struct model_field fields[] = {
@@ -227,6 +243,8 @@ int model_backend_decode(const uint8_t *buf, size_t len, struct model_backend *r
 		MODEL_UINT("ci", b.container_id, UINT64_MAX),
 		MODEL_UINT("cs", b.container_start_ticks, UINT64_MAX),
 		MODEL_OTHER("ct", b.container, read_container),
+		MODEL_UINT("ih", inherited, UINT32_MAX, .seen = &b.inherits_check),
+		MODEL_BOOL("nc", b.declines_check),
 		MODEL_OTHER("c", b.check, model_check_read),
 		PLAIN_SETTINGS(PLAIN_FIELD, b){0},
 	};
@@ -235,6 +253,8 @@ int model_backend_decode(const uint8_t *buf, size_t len, struct model_backend *r
 		return -EBADMSG;
 	b.block = model_block(block);
 	b.is_draining &= !is_ready_standby;
+	b.inherits_check = b.inherits_check && inherited == check_hash(&b.check);
+	b.declines_check &= b.check.kind == MODEL_CHECK_NONE;
 	*ret_backend = b;
 	return 0;
 }

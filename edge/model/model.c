@@ -250,7 +250,7 @@ int model_service_encode(const struct model_service *s, uint8_t *buf, size_t cap
 		mapped += s->port[i].to != 0;
 	model_pack_begin(&p, buf, cap,
 			 5u + has_policy + (mapped > 0) + (s->edge_count > 0) + (s->dials[0] != 0) +
-				 (s->revision != 0));
+				 (s->check[0] != 0) + (s->revision != 0));
 	model_pack_key_text(&p, "n", s->name);
 	model_pack_key_array(&p, "v", s->vip_count);
 	for (size_t i = 0; i < s->vip_count; i++)
@@ -270,6 +270,8 @@ int model_service_encode(const struct model_service *s, uint8_t *buf, size_t cap
 	model_pack_key_uint(&p, "h", s->hash);
 	if (s->dials[0])
 		model_pack_key_text(&p, "d", s->dials);
+	if (s->check[0])
+		model_pack_key_free_text(&p, "k", s->check, sizeof(s->check));
 	if (has_policy) {
 		model_pack_text(&p, "o");
 		model_policy_pack(&p, &s->policy);
@@ -350,6 +352,7 @@ int model_service_decode(const uint8_t *buf, size_t len, struct model_service *r
 		MODEL_OTHER("e", s, read_edges),
 		MODEL_UINT("h", s.hash, DP_HASH_PACKET),
 		MODEL_OTHER("d", s, read_dials),
+		MODEL_FREE_TEXT("k", s.check),
 		MODEL_OTHER("o", s.policy, model_policy_read),
 		MODEL_UINT("r", s.revision, UINT64_MAX),
 		MODEL_UINT("c", s.created, UINT64_MAX, MODEL_REQUIRED),

@@ -130,8 +130,10 @@ struct model_policy {
 #define MODEL_EJECT_PCT 50	/* the default of eject_pct */
 #define MODEL_RESET_AFTER_S 10u /* the default of reset_after_s */
 #define MODEL_PPS_MAX 1000000000u
-#define MODEL_POLICIES_MAX (2 + sizeof(struct model_policy) / sizeof(uint32_t)) /* hash, dial */
+#define MODEL_POLICIES_MAX                                                                         \
+	(3 + sizeof(struct model_policy) / sizeof(uint32_t)) /* hash, dial, check */
 #define MODEL_DIALS_TEXT_MAX 128
+#define MODEL_DEFAULT_CHECK_MAX 160
 
 struct model_service {
 	char name[MODEL_NAME_MAX];
@@ -145,6 +147,8 @@ struct model_service {
 	uint8_t hash; /* enum dp_hash_policy; a policy too, spelled hash= */
 	struct model_policy policy;
 	char dials[MODEL_DIALS_TEXT_MAX]; /* the policy dial: edge/model/dial.h */
+	char check
+		[MODEL_DEFAULT_CHECK_MAX]; /* the policy check, as model_check_text() writes it, or "" */
 	uint64_t
 		created; /* counter at creation: on a clash of (VIP, protocol, port) the lower (created, name) wins */
 	uint64_t revision; /* history_version() of its last recorded change; 0 = none */
@@ -171,7 +175,8 @@ struct model_policy_item {
  * at 0. */
 bool model_policy_next(const struct model_service *s, size_t *cursor,
 		       struct model_policy_item *ret_item);
-#define MODEL_POLICY_TEXT_MAX (MODEL_POLICIES_MAX * 24 + MODEL_DIALS_TEXT_MAX)
+#define MODEL_POLICY_TEXT_MAX                                                                      \
+	(MODEL_POLICIES_MAX * 24 + MODEL_DIALS_TEXT_MAX + MODEL_DEFAULT_CHECK_MAX)
 const char *model_policy_text(const struct model_service *s, char buf[MODEL_POLICY_TEXT_MAX]);
 
 enum model_check_kind {
@@ -278,7 +283,9 @@ struct model_backend {
 	uint64_t
 		container_id; /* the only container that may serve (edge/health/containers.h), 0 = none was seen */
 	uint64_t container_start_ticks; /* of that container when the backend was tied to it */
-	struct model_check check;
+	struct model_check check;	/* the one that runs */
+	bool inherits_check;		/* it is the service's default */
+	bool declines_check; /* it was declared with the check none, so no default applies */
 	char watch
 		[MODEL_WATCH_MAX]; /* edge/health/process_watch.h: what it stands on, "" = nothing that is watched */
 	char proxy

@@ -161,6 +161,8 @@ static void copy_service_field(struct model_service *to, const struct model_serv
 		to->edge_count = from->edge_count;
 	} else if (!strcmp(name, "dial")) {
 		memcpy(to->dials, from->dials, sizeof(to->dials));
+	} else if (!strcmp(name, "check")) {
+		memcpy(to->check, from->check, sizeof(to->check));
 	} else if (!strcmp(name, "hash")) {
 		to->hash = from->hash;
 	}

@@ -20,7 +20,7 @@ static const struct policy {
 	uint8_t l4_proto;
 	uint32_t flags;
 	const char *name, *form, *want;
-	enum { NUMBER, SECONDS, ROWS, WORD, DIALS } kind;
+	enum { NUMBER, SECONDS, ROWS, WORD, DIALS, CHECK_SPEC } kind;
 	uint32_t max;
 	enum value_unit unit;
 	const char *word[WORDS_MAX]; /* by value */
@@ -29,7 +29,7 @@ static const struct policy {
 	POLICY_TABLE(X)
 #undef X
 };
-static const struct policy *const hash = policies, *const first_in_map = policies + 2;
+static const struct policy *const hash = policies, *const first_in_map = policies + 3;
 static const struct policy *const table_end = policies + MODEL_POLICIES_MAX;
 _Static_assert(MODEL_POLICIES_MAX <= MODEL_MAP_PAIRS_MAX, "every release refuses a larger map");
 
@@ -160,6 +160,31 @@ static int read_word(const struct policy *k, const char *text, uint32_t *ret_val
 	return -EINVAL;
 }
 
+/* A check program belongs to one machine, and only its root may choose what runs there. */
+static int set_check(struct model_service *s, const char *spec, struct err *e)
+{
+	char text[MODEL_CHECK_TEXT_MAX];
+	struct model_check c;
+
+	if (!strncmp(spec, "exec", strlen("exec")))
+		return err_set(e, -EINVAL,
+			       "policy check: got '%.40s', expected another type: a service cannot "
+			       "run a program, so set an exec check on each backend",
+			       spec);
+	if (model_check_parse(value_is_off(spec) ? "none" : spec, &c, e))
+		return -EINVAL;
+	if (strlen(model_check_text(&c, text)) >= sizeof(s->check))
+		return err_set(
+			e, -EINVAL,
+			"policy check: got %zu characters, expected at most %zu; set a longer "
+			"check on each backend",
+			strlen(text), sizeof(s->check) - 1);
+	memset(s->check, 0, sizeof(s->check));
+	if (c.kind != MODEL_CHECK_NONE)
+		memcpy(s->check, text, strlen(text));
+	return 0;
+}
+
 int model_policy_set(struct model_service *s, const char *text, struct err *e)
 {
 	const char *equals = strchr(text, '=');
@@ -173,6 +198,8 @@ int model_policy_set(struct model_service *s, const char *text, struct err *e)
 			k = &policies[i];
 	if (!k)
 		return unknown(e, text);
+	if (k->kind == CHECK_SPEC)
+		return set_check(s, equals + 1, e);
 	if (k->kind == DIALS)
 		rc = model_dials_set(s, equals + 1);
 	else
@@ -241,10 +268,12 @@ bool model_policy_next(const struct model_service *s, size_t *cursor,
 		const struct policy *k = &policies[(*cursor)++];
 		uint32_t n;
 
-		if (k->kind == DIALS) {
-			if (!s->dials[0])
+		if (k->kind == DIALS || k->kind == CHECK_SPEC) {
+			const char *text = k->kind == DIALS ? s->dials : s->check;
+
+			if (!text[0])
 				continue;
-			*ret_item = (struct model_policy_item){.name = k->name, .word = s->dials};
+			*ret_item = (struct model_policy_item){.name = k->name, .word = text};
 			return true;
 		}
 		n = k == hash ? s->hash : get(&s->policy, k);

@@ -23,9 +23,10 @@
 #define POLICY_SWITCH(on) on "|off", on " or off", WORD, .max = 1, .word = {"off", on}
 #define POLICY_HASHES "5tuple|source|packet", "5tuple, source or packet", WORD, .word = {"5tuple", "source", "packet"}
 #define POLICY_DIALS "REGION:PERCENT", "REGION:PERCENT with 0 to 100 percent, such as ams:30,fra:0, or off", .kind = DIALS
+#define POLICY_CHECK "SPEC", "a health check, or off", .kind = CHECK_SPEC
 #define POLICY_FORM(form, ...) form
 
-/* The hash and the dial are fields of the service and of its record. The other policies are in the record's map of policies. */
+/* The hash, the dial and the check are fields of the service and of its record. The other policies are in the record's map of policies. */
 #define POLICY_TABLE(X) \
 	X("hash", hash, POLICY_HASHES, "5tuple", 0, 0, \
 	  "pick the backend per flow, client or packet", CHOICE, \
@@ -35,6 +36,10 @@
 	X("dial", dials, POLICY_DIALS, "100", 0, 0, \
 	  "share of new flows that a region keeps", CHOICE, \
 	  "The region keeps this percentage of its new flows, and [sends the rest to the next region](../how-to/balance-load.md).") \
+	X("check", check, POLICY_CHECK, "none", 0, 0, \
+	  "health check of the backends that have none of their own", FAILURES, \
+	  "The [default health check](../how-to/services.md#set-a-default-health-check) of the service's backends. Any type but `exec` " \
+	  "is allowed.") \
 	POLICIES_IN_MAP(X)
 
 #define POLICIES_IN_MAP(X) \

@@ -14,5 +14,5 @@ bool model_field_is_public(uint8_t kind, const char *name)
 	for (size_t i = 0; i < sizeof(shown) / sizeof(shown[0]); i++)
 		if (!strcmp(name, shown[i]))
 			return true;
-	return kind == MODEL_KIND_SERVICE;
+	return kind == MODEL_KIND_SERVICE && strcmp(name, "check") != 0;
 }

@@ -19,8 +19,8 @@
 	X(with, "weight", weight, WEIGHT, weight, MODEL_WEIGHT_MAX, NULL, true, YES, YES, NO, "weight", \
 	  "relative share of new flows, 1 to 1000 (initially 100)") \
 	X(with, "check", check, CHECK, check, 0, NULL, true, YES, YES, YES, "check", \
-	  "health check, as TYPE[:KEY=VALUE,...]; the types are none (default), tcp, udp, http, https, dns and exec; " \
-	  "man edgectl lists the keys") \
+	  "health check, as TYPE[:KEY=VALUE,...]; the types are none, tcp, udp, http, https, dns and exec; " \
+	  "man edgectl lists the keys; without this option or with the word default, the service's check applies") \
 	X(with, "quic_id", quic_id, QUIC_ID, quic_id, 0, NULL, false, YES, NO, NO, "quic-id", \
 	  "server id in QUIC connection ids, 8 hex digits (default: a hash of the backend)") \
 	X(with, "watch", watched, WATCH, watch, 0, NULL, false, RPC, RPC, RPC, "", "") \

@@ -29,6 +29,28 @@ struct model_backend model_backend_default(void)
 	return b;
 }
 
+bool model_backend_declares_check(const struct model_backend *b)
+{
+	return b->declines_check || (b->check.kind != MODEL_CHECK_NONE && !b->inherits_check);
+}
+
+bool model_backend_inherit_check(struct model_backend *b, const struct model_service *s)
+{
+	char was[MODEL_CHECK_TEXT_MAX], is[MODEL_CHECK_TEXT_MAX];
+	struct model_check c;
+
+	if (model_backend_declares_check(b) || (!s->check[0] && !b->inherits_check))
+		return false;
+	/* The text comes from another node. Only root may point a check at other ports of a relay's target. */
+	if (model_check_parse(s->check, &c, NULL) || c.kind == MODEL_CHECK_EXEC ||
+	    (b->proxy[0] && c.port))
+		model_check_default(MODEL_CHECK_NONE, &c);
+	model_check_text(&b->check, was);
+	b->check = c;
+	b->inherits_check = c.kind != MODEL_CHECK_NONE;
+	return strcmp(was, model_check_text(&c, is)) != 0;
+}
+
 uint32_t model_setting_get(const struct model_backend *b, const struct model_setting *s)
 {
 	const void *field = (const char *)b + s->offset;
@@ -67,7 +89,7 @@ bool model_setting_text(const struct model_backend *b, const struct model_settin
 	case SETTING_WEIGHT:
 		return snprintf(buf, cap, "%u", b->weight);
 	case SETTING_CHECK:
-		return model_check_text(&b->check, buf);
+		return model_backend_declares_check(b) && model_check_text(&b->check, buf);
 	case SETTING_QUIC_ID:
 		return b->quic_id && snprintf(buf, cap, "%08x", b->quic_id);
 	case SETTING_WATCH:
@@ -83,4 +105,8 @@ void model_setting_copy(struct model_backend *to, const struct model_backend *fr
 
 	if (s)
 		memmove((char *)to + s->offset, (const char *)from + s->offset, s->size);
+	if (s && s->kind == SETTING_CHECK) {
+		to->inherits_check = from->inherits_check;
+		to->declines_check = from->declines_check;
+	}
 }

@@ -35,6 +35,10 @@ const struct model_setting *model_setting_find(const char *key); /* NULL if ther
 
 /* A backend with default settings, and without a service or address. */
 struct model_backend model_backend_default(void);
+/* Does the backend have a check of its own, which may be `none`? */
+bool model_backend_declares_check(const struct model_backend *b);
+/* Otherwise this gives it the service's default check. True if the backend's check has changed. */
+bool model_backend_inherit_check(struct model_backend *b, const struct model_service *s);
 /* These two are for limits, switches and flags. */
 uint32_t model_setting_get(const struct model_backend *b, const struct model_setting *s);
 void model_setting_put(struct model_backend *b, const struct model_setting *s, uint32_t value);

@@ -168,6 +168,31 @@ static void add_unsupported(const struct route_view *v, const struct route_plan 
 	free(on_worker);
 }
 
+/* A node of an older release leaves its backends without the check, so it matters only if it has such a backend. */
+static void add_unchecked(const struct route_view *v, struct problem_list *p)
+{
+	const struct model_service *s = NULL;
+	size_t last_node = SIZE_MAX;
+
+	for (const struct route_backend *b = v->backend; b < v->backend + v->backend_count; b++) {
+		const struct route_node *n = &v->node[b->node_idx];
+
+		if (b->backend.is_checked || b->node_idx == last_node || n->is_summary ||
+		    (n->node.capabilities & MODEL_KNOWS_FLEET) || route_node_is_gone(n))
+			continue;
+		s = route_service_named(v, b->backend.service);
+		if (!s || !s->check[0])
+			continue;
+		last_node = b->node_idx;
+		problem_add(
+			p, PROBLEM_SETTING_UNSUPPORTED,
+			PROBLEM_OF(.service = s->name, .node = n->node.name),
+			"node %s runs an older release and cannot enforce the default check for "
+			"service %s",
+			n->node.name, s->name);
+	}
+}
+
 /* ---- VIPs */
 
 static bool is_announcing(const struct route_node *n)
@@ -340,6 +365,7 @@ void route_problems(const struct route_view *v, const struct route_plan *r, stru
 	add_vips(v, p);
 	add_shares(v, r, p);
 	add_unsupported(v, r, p);
+	add_unchecked(v, p);
 }
 
 /* ---- filters */

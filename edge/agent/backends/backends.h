@@ -99,6 +99,7 @@ struct backends_state {
 	struct own_backends own, own_awake;
 	struct own_backend *own_by_key;
 	size_t own_count;
+	bool has_default_checks; /* the backends have followed the latest change of a service */
 	struct token_slot slot[DP_LOCAL_MAX];
 	uint32_t next_slot;
 	uint32_t slot_end;	 /* all slots from here on are free */

@@ -6,6 +6,8 @@
 #include <sys/param.h>
 
 #include "edge/agent/backends/ports.h"
+#include "edge/base/log.h"
+#include "edge/model/settings.h"
 
 #define TURNS_PER_S 256 /* resting backends whose health is decided anew; each takes 2 us */
 
@@ -132,6 +134,29 @@ void agent_own_change(struct own_backend *o, const struct model_backend *b)
 	agent_health_update(o, uv_hrtime());
 }
 
+static void follow_default_checks(struct agent *a)
+{
+	struct own_backend *o;
+
+	a->backends->has_default_checks = true;
+	TAILQ_FOREACH(o, &a->backends->own, link)
+	{
+		const struct model_service *s = agent_service_find(a, o->model.service);
+		struct model_backend was = o->model, b = was;
+		int err;
+
+		if (!s || !model_backend_inherit_check(&b, s))
+			continue;
+		agent_own_change(o, &b);
+		err = agent_own_save(o);
+		if (!err)
+			continue;
+		agent_own_change(o, &was);
+		agent_log("error", "check_not_inherited", "backend=%s error=\"%s\"", o->key,
+			  strerror(-err));
+	}
+}
+
 void agent_backends_close(struct agent *a)
 {
 	struct own_backend *o;
@@ -172,6 +197,8 @@ void agent_health_tick(struct agent *a)
 	bool is_second = a->backends->health_ticks++ % (1000 / SIGNAL_TICK_MS) == 0;
 	struct own_backend *o, *next;
 
+	if (!a->backends->has_default_checks && !a->backends->is_recalling)
+		follow_default_checks(a);
 	if (is_second)
 		wake_in_turn(a->backends);
 	agent_ties_tick(a);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "edge/agent/ops/ops.h"
+#include "edge/model/settings.h"
 
 struct wanted {
 	char key[MODEL_KEY_MAX]; /* the keys of the three kinds have different forms */
@@ -31,6 +32,10 @@ static void complete_backend(struct diff *f, size_t i)
 {
 	struct model_backend *b = &f->p->want[i].backend;
 	const struct model_declared *service = find_wanted(f, b->service);
+	const struct model_service *s =
+		service ? &service->service : agent_service_find(f->a, b->service);
+	const struct own_backend *own;
+	char key[MODEL_KEY_MAX];
 
 	if (b->follows_host && f->p->file)
 		agent_changes_fault(f->c, i, -EINVAL,
@@ -38,8 +43,11 @@ static void complete_backend(struct diff *f, size_t i)
 	/* Without a main address, the check reports the declared one. */
 	if (b->follows_host && !agent_host_has(f->a, &b->addr))
 		(void)host_main_address(&f->a->view->host, ip_is_v4(&b->addr), &b->addr);
-	agent_backend_name(f->a, b,
-			   service ? &service->service : agent_service_find(f->a, b->service));
+	agent_backend_name(f->a, b, s);
+	/* Older releases export `check = none` for every backend without a check. That is no difference while there is no default. */
+	own = model_backend_key(b, key) ? NULL : agent_own_find(f->a, key);
+	if (own && s && !s->check[0] && !model_backend_declares_check(&own->model))
+		b->declines_check = false;
 }
 
 static void index_wanted(struct diff *f, size_t i)

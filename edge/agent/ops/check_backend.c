@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "edge/agent/ops/ops.h"
+#include "edge/model/settings.h"
 #include "edge/base/array.h"
 #include "edge/model/share.h"
 #include "edge/route/shares.h"
@@ -103,7 +104,9 @@ bool agent_backend_needs_root(const struct model_backend *was, const struct mode
 	       (!was || strcmp(was->proxy, b->proxy) != 0 ||
 		was->has_proxy_protocol != b->has_proxy_protocol ||
 		memcmp(&was->ports, &b->ports, sizeof(b->ports)) != 0 ||
-		strcmp(model_check_text(&was->check, one), model_check_text(&b->check, two)) != 0);
+		model_backend_declares_check(was) != model_backend_declares_check(b) ||
+		(model_backend_declares_check(b) && strcmp(model_check_text(&was->check, one),
+							   model_check_text(&b->check, two)) != 0));
 }
 
 /* ---- claims: a part of the service's ports, or a QUIC id */

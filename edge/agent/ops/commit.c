@@ -8,6 +8,7 @@
 #include "edge/agent/ops/ops.h"
 #include "edge/base/log.h"
 #include "edge/history/merge.h"
+#include "edge/model/settings.h"
 
 struct write {
 	struct agent_change_one *one;
@@ -84,8 +85,12 @@ static int put_backend(const struct agent_changes *c, const struct agent_change_
 {
 	struct own_backend *o = agent_own_find(c->agent, one->key);
 	struct model_backend *b = &one->is->backend;
-	int err = o ? 0 : agent_backend_begin(c->agent, b, &o);
+	const struct model_service *s = agent_service_find(c->agent, b->service);
+	int err;
 
+	if (s)
+		model_backend_inherit_check(b, s);
+	err = o ? 0 : agent_backend_begin(c->agent, b, &o);
 	if (err)
 		return err;
 	if (one->was)

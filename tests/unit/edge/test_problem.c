@@ -201,9 +201,9 @@ static void test_fix_when_shown_then_it_has_names_and_no_placeholder(void **stat
 	e.id = PROBLEM_VIP_RESERVED;
 	assert_null(strstr(problem_fix(&e, fix), "node rm"));
 	snprintf(e.peer, sizeof(e.peer), "fra-2");
-	assert_non_null(
-		strstr(problem_fix(&e, fix), ". If fra-2 is lost, run `edgectl mesh invite "
-					     "--replace fra-2`, or `edgectl node rm fra-2`"));
+	assert_non_null(strstr(problem_fix(&e, fix),
+			       ". If fra-2 is lost, run `edgectl mesh invite "
+			       "--replace fra-2`, or `edgectl node rm fra-2`"));
 }
 
 static void put_row(FILE *f, enum problem problem, const char *meaning)
