@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# All benchmarks, or the parts named: prog, cpus, live, mesh, containers, labels, peers, queries, idle, proxy, outbound, load, startup, changes, guard. Each prints its own results.
+# All benchmarks, or the parts named: prog, cpus, live, mesh, containers, labels, peers, queries, idle, proxy, outbound, load, startup, changes, guard, autoscaling, terminal. Each prints its own results.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 OUT=${OUT:-build/std}
@@ -20,13 +20,15 @@ for part in $parts; do
 	startup) tests/bench/startup.sh ;;
 	changes) tests/bench/changes.sh ;;
 	guard) tests/bench/guard.sh ;;
+	autoscaling) tests/bench/autoscaling.sh ;;
+	terminal) tests/bench/terminal.sh ;;
 	idle) tests/bench/idle.sh ;;
 	proxy) tests/bench/proxy.sh ;;
 	mesh) tests/bench/mesh.sh ;;
 	containers) tests/bench/containers.sh ;;
 	labels) tests/bench/labels.sh ;;
 	*)
-		echo "bench: part: got $part, want prog, cpus, live, mesh, containers, labels, peers, queries, idle, proxy, outbound, load, startup, changes, guard" >&2
+		echo "bench: part: got $part, want prog, cpus, live, mesh, containers, labels, peers, queries, idle, proxy, outbound, load, startup, changes, guard, autoscaling, terminal" >&2
 		exit 2
 		;;
 	esac
