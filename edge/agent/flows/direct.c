@@ -12,7 +12,7 @@ struct envelope {
 	uint8_t tag, leg;
 	struct node_id far; /* the receiver on the first leg, and the sender on the second */
 };
-_Static_assert(sizeof(struct envelope) == 2 + NODE_ID_BYTES, "it is sent as it is");
+_Static_assert(sizeof(struct envelope) == DIRECT_ENVELOPE_BYTES, "it is sent as it is");
 
 bool agent_direct_addr(const struct agent *a, const struct node_id *id,
 		       struct gossip_addr *ret_addr)
@@ -45,16 +45,31 @@ static void send_message(struct agent *a, const struct gossip_addr *to, const st
 		gossip_loop_send_direct(a->loop, to, buf, at + (size_t)len);
 }
 
+void agent_direct_send(struct agent *a, const struct node_id *id, const struct gossip_addr *addr,
+		       const uint8_t *payload, size_t len)
+{
+	const struct probed *p = agent_probed(a, addr->ip);
+	uint8_t buf[GOSSIP_DIRECT_MAX];
+	struct gossip_addr relay;
+
+	if (!p || !p->relay_name[0] || !agent_direct_addr(a, &p->relay_id, &relay)) {
+		gossip_loop_send_direct(a->loop, addr, payload, len);
+	} else if (len <= sizeof(buf) - sizeof(struct envelope)) {
+		memcpy(buf, &(struct envelope){ENVELOPE_TAG, LEG_TO_RELAY, *id},
+		       sizeof(struct envelope));
+		memcpy(buf + sizeof(struct envelope), payload, len);
+		gossip_loop_send_direct(a->loop, &relay, buf, sizeof(struct envelope) + len);
+	}
+}
+
 void agent_direct_ask(struct agent *a, const struct node_id *id, const struct gossip_addr *addr,
 		      const struct flow_message *query)
 {
-	const struct probed *p = agent_probed(a, addr->ip);
-	struct gossip_addr relay;
+	uint8_t buf[GOSSIP_DIRECT_MAX];
+	int len = flow_message_encode(query, buf, sizeof(buf));
 
-	if (p && p->relay_name[0] && agent_direct_addr(a, &p->relay_id, &relay))
-		send_message(a, &relay, id, query);
-	else
-		send_message(a, addr, NULL, query);
+	if (len > 0)
+		agent_direct_send(a, id, addr, buf, (size_t)len);
 }
 
 static void forward(struct agent *a, const struct node_id *sender, const struct node_id *receiver,

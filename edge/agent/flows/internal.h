@@ -146,6 +146,10 @@ void agent_distant_tick(struct agent *a);
 /* False: the node's edged is not known to run. */
 bool agent_direct_addr(const struct agent *a, const struct node_id *id,
 		       struct gossip_addr *ret_addr);
+#define DIRECT_ENVELOPE_BYTES (2 + NODE_ID_BYTES)
+/* Through the relay, if the tunnel is bypassed. The payload must then leave room for the envelope. */
+void agent_direct_send(struct agent *a, const struct node_id *id, const struct gossip_addr *addr,
+		       const uint8_t *payload, size_t len);
 void agent_direct_ask(struct agent *a, const struct node_id *id, const struct gossip_addr *addr,
 		      const struct flow_message *query);
 

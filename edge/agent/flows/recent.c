@@ -12,6 +12,7 @@
 #define SLICE_MS (60000 / SLICES)
 #define DATAGRAMS_PER_TICK 100
 #define MESSAGES_PER_TICK 32 /* each goes to all nodes, and must not crowd out their gossip */
+#define MESSAGE_MAX (GOSSIP_DIRECT_MAX - DIRECT_ENVELOPE_BYTES)
 #define SERIES_MAX 65536
 
 struct recent_minute {
@@ -240,7 +241,7 @@ void agent_recent_packets(struct agent *a, const char *service, const struct out
 	d->packets.flood += added->flood;
 }
 
-static size_t fill_with_dropped(struct agent_recent *r, uint8_t buf[GOSSIP_DIRECT_MAX])
+static size_t fill_with_dropped(struct agent_recent *r, uint8_t buf[MESSAGE_MAX])
 {
 	size_t used = 0;
 
@@ -252,7 +253,7 @@ static size_t fill_with_dropped(struct agent_recent *r, uint8_t buf[GOSSIP_DIREC
 		report.added.flows = r->dropped->flows;
 		report.packets = r->dropped->packets;
 		memcpy(report.service, r->dropped->service, sizeof(report.service));
-		len = outcome_report_encode(&report, buf + used, GOSSIP_DIRECT_MAX - used);
+		len = outcome_report_encode(&report, buf + used, MESSAGE_MAX - used);
 		if (len < 0)
 			break;
 		used += (size_t)len;
@@ -262,7 +263,7 @@ static size_t fill_with_dropped(struct agent_recent *r, uint8_t buf[GOSSIP_DIREC
 }
 
 /* Continues the round until the message is full. Returns the length, which is 0 when the round is over. */
-static size_t fill_message(struct agent *a, uint8_t buf[GOSSIP_DIRECT_MAX])
+static size_t fill_message(struct agent *a, uint8_t buf[MESSAGE_MAX])
 {
 	size_t used = fill_with_dropped(&a->flows->recent, buf);
 
@@ -277,7 +278,7 @@ static size_t fill_message(struct agent *a, uint8_t buf[GOSSIP_DIRECT_MAX])
 		memcpy(report.service, o->model.service, sizeof(report.service));
 		report.token = o->model.token;
 		report.added = model_outcomes_since(&n->all, &n->reported);
-		len = outcome_report_encode(&report, buf + used, GOSSIP_DIRECT_MAX - used);
+		len = outcome_report_encode(&report, buf + used, MESSAGE_MAX - used);
 		if (len < 0)
 			break;
 		used += (size_t)len;
@@ -285,7 +286,7 @@ static size_t fill_message(struct agent *a, uint8_t buf[GOSSIP_DIRECT_MAX])
 	}
 	/* The traffic reports come last, because an older release stops reading at the first of them. */
 	if (a->flows->recent.next_slot == DP_LOCAL_MAX)
-		used += agent_traffic_fill(a, buf + used, GOSSIP_DIRECT_MAX - used);
+		used += agent_traffic_fill(a, buf + used, MESSAGE_MAX - used);
 	return used;
 }
 
@@ -299,7 +300,7 @@ static void send_to_all(struct agent *a, const uint8_t *buf, size_t len)
 		if (!node_id_cmp(&v->node[i].id, &a->self) ||
 		    !agent_direct_addr(a, &v->node[i].id, &to))
 			continue;
-		gossip_loop_send_direct(a->loop, &to, buf, len);
+		agent_direct_send(a, &v->node[i].id, &to, buf, len);
 		a->flows->recent.datagrams++;
 	}
 }
@@ -310,7 +311,7 @@ void agent_recent_tick(struct agent *a)
 	uint64_t pause_ms = a->flows->is_guarded ? 0 : agent_report_round_ms(a);
 	bool is_new_round =
 		r->next_slot == DP_LOCAL_MAX && agent_now_ms(a) - r->round_ms >= pause_ms;
-	uint8_t buf[GOSSIP_DIRECT_MAX];
+	uint8_t buf[MESSAGE_MAX];
 
 	if (r->expired_slice != current_slice(a))
 		agent_recent_expire(a);

@@ -74,8 +74,7 @@ lab_ctl fra-1 region undrain fra >/dev/null
 
 lab_separate ams nyc
 ok 'a third region sees the bypass' soon shows fra-1 '^bypass: ams reaches nyc through fra-1$' '^  ! region ams cannot reach nyc'
-ok 'an end of the cut has the right sum, or says that it lacks a region' soon shows ams-1 \
-	"^\(all\) .* $FIFTY +$FIFTY$|^incomplete .*nodes in nyc are unheard" '^bypass: ams'
+ok 'the reports cross the cut' soon shows ams-1 "^\(all\) .* $FIFTY +$FIFTY$" '^bypass: nyc'
 lab_app_kill bird-nyc-1
 ok 'a stopped BGP daemon degrades its region' soon shows fra-1 '^nyc +degraded +1/1 +2/2 +0/1 '
 ok 'no line exceeds 80 columns' is "$(at_terminal fra-1 | awk 'length > 80')" ''
