@@ -21,6 +21,7 @@ struct invites {
 	char path[300];
 	struct admission admission;
 	struct fleet fleet;
+	bool is_unsaved;
 	bool is_fleet_stale;	       /* a record of a fleet token has changed */
 	uint64_t open_fleet;	       /* bit i: fleet token i has its peer */
 	const struct route_view *view; /* for node_at(); valid until the loop runs again */
@@ -51,12 +52,15 @@ static int save(const struct invites *v, struct err *e)
 	return rc ? err_set(e, rc, "cannot write %.120s: %s", v->path, strerror(-rc)) : 0;
 }
 
-static void save_or_warn(const struct invites *v)
+/* The timer repeats a write that has failed. */
+static void save_or_warn(struct invites *v)
 {
 	struct err e = {0};
+	int rc = save(v, &e);
 
-	if (save(v, &e))
+	if (rc && !v->is_unsaved)
 		edged_log("warn", "invites_not_kept", "why=\"%s\"", e.text);
+	v->is_unsaved = rc;
 }
 
 /* A damaged file only invalidates tokens, and the operator can create new ones. */
@@ -181,6 +185,8 @@ static void on_timer(uv_timer_t *t)
 	struct admission_mesh mesh = mesh_now(v);
 
 	update_fleet(v);
+	if (v->is_unsaved)
+		save_or_warn(v);
 	if (v->admission.joining_count)
 		look_at_nodes(v);
 	if (!admission_expire(&v->admission, &mesh))
@@ -380,7 +386,8 @@ static int remove_own(struct invites *v, const char *id, struct err *e)
 	}
 	(void)admission_expire(a, &mesh); /* it drops at least this token */
 	tell_agent(v);
-	return save(v, &why) ? err_set(e, why.code,
+	v->is_unsaved = save(v, &why);
+	return v->is_unsaved ? err_set(e, why.code,
 				       "the revocation could not be saved, so a restart of "
 				       "edged makes the token valid again: %.150s",
 				       why.text)
