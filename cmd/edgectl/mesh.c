@@ -197,11 +197,11 @@ static void show_tokens(const msgpack_object *r)
 /* edged repeats the lookup, so a failure is only a warning. */
 static int check_endpoint(struct ectl_line *l, struct err *e)
 {
-	struct ip_addr found[2];
+	struct resolved found = {0};
 	struct endpoint p;
 
 	if (!endpoint_parse(l->args.spec, MESH_WG_PORT, &p) && p.name[0] &&
-	    resolve_name(p.name, found, e))
+	    resolve_all(p.name, &found, e))
 		ectl_error_line("edgectl: warning: %s", e->text);
 	return 0;
 }

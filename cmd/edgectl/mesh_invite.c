@@ -158,7 +158,7 @@ int mesh_invite(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit 
 {
 	const struct mesh_invite_options *o = l->options;
 	struct ctl_args a = l->args;
-	struct ip_addr found[2];
+	struct resolved found = {0};
 	struct endpoint p;
 
 	(void)ret_exit;
@@ -170,11 +170,11 @@ int mesh_invite(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit 
 		a.has |= CTL_BIT(seconds);
 	}
 	if (!endpoint_parse(a.spec, MESH_WG_PORT, &p) && p.name[0]) {
-		if (resolve_name(p.name, found, e))
+		if (resolve_all(p.name, &found, e))
 			return CTL_REFUSED;
 		a.has |= CTL_BIT(addr);
 		fprintf(stderr, "This node will call the new machine at %s.\n",
-			ip_text(&found[0], a.addr));
+			ip_text(&found.addr[0], a.addr));
 	}
 	return mesh_print_invitation(l, c, &a, e);
 }

@@ -80,7 +80,7 @@ static bool is_link_local(const struct ip_addr *a)
 
 static int take_endpoint(struct mesh_setup *s, const char *text, struct err *e)
 {
-	struct ip_addr found[2] = {s->endpoint};
+	struct resolved found = {.addr = {s->endpoint}};
 	struct endpoint p;
 	struct err why;
 
@@ -91,9 +91,9 @@ static int take_endpoint(struct mesh_setup *s, const char *text, struct err *e)
 			       "which other nodes reach this machine, with an optional :PORT",
 			       text);
 	/* /etc/hosts may map the machine's own name to loopback. The detected address then stands in. */
-	if (p.name[0] && resolve_name(p.name, found, &why) == -ENOENT)
+	if (p.name[0] && resolve_all(p.name, &found, &why) == -ENOENT)
 		return err_set(e, why.code, "--endpoint: %.180s", why.text);
-	s->endpoint = p.name[0] ? found[0] : p.addr;
+	s->endpoint = p.name[0] ? found.addr[0] : p.addr;
 	s->endpoint_port = p.port;
 	memcpy(s->endpoint_name, p.name, sizeof(p.name));
 	return 0;

@@ -255,7 +255,7 @@
 	  "Check the seed addresses and `wg show`, then the cluster name and key.") \
 	X(NODE_ALONE, "node_alone", WARNING, NONE, "", \
 	  "This node had peers, and none is running.", \
-	  "Start the other nodes. " LOST_NODE_FIX("NODE") \
+	  "Start the other nodes. If one is lost, replace it with `edgectl mesh invite --replace`, or remove it with `edgectl node rm` if no machine will take its place." \
 	  " After a restore without /etc/edge/mesh/peers, add `seed` and `peer` lines.") \
 	X(WRONG_CLUSTER, "wrong_cluster", WARNING, NONE, "with another cluster key or name", \
 	  "This node receives gossip that it cannot decrypt.", \

@@ -60,16 +60,6 @@ int resolve_all(const char *name, struct resolved *ret_found, struct err *e)
 	return 0;
 }
 
-int resolve_name(const char *name, struct ip_addr ret_addr[2], struct err *e)
-{
-	struct resolved found = {0};
-	int rc = resolve_all(name, &found, e);
-
-	if (!rc)
-		memcpy(ret_addr, found.addr, 2 * sizeof(*ret_addr));
-	return rc;
-}
-
 static void release(struct resolve_job *job)
 {
 	if (job && atomic_exchange(&job->is_released, true))

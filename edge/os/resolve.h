@@ -18,8 +18,6 @@ struct resolved {
 /* Blocks. Returns the name's unicast addresses to which this machine has a route, each once and at least one.
  * Errors: -ENOENT, the lookup failed; -EHOSTUNREACH, no address is usable. *ret_found is then unchanged. */
 int resolve_all(const char *name, struct resolved *ret_found, struct err *e);
-/* Returns only the first two addresses of resolve_all(). The second may be zero. */
-int resolve_name(const char *name, struct ip_addr ret_addr[2], struct err *e);
 
 /* A lookup in the background. Its thread is detached, so a silent name server delays neither libuv's pool nor the exit. */
 struct resolver {
