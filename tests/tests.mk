@@ -9,9 +9,9 @@ include tests/bench/bench.mk
 QUIC_PKGS := libngtcp2 libngtcp2_crypto_gnutls gnutls
 TOOLS    := $(patsubst tests/lab/%.c,$(OUT)/lab/%,$(filter-out $(if $(shell pkg-config --exists $(QUIC_PKGS) 2>/dev/null && echo y),,tests/lab/quicecho.c),$(sort $(wildcard tests/lab/*.c))))
 
-# edged with long failure timers, which most end-to-end tests run. It starts the edgemon that is beside it.
+# edged with long failure timers, which most end-to-end tests run. It starts the edgemon and edgectl that are beside it.
 LONG_TIMERS_OBJ := $(addprefix $(OUT)/long-timers/,gossip/core/detector/probe.o edge/prober/path.o)
-TOOLS    += $(OUT)/lab/long-timers/edged $(OUT)/lab/long-timers/edgemon
+TOOLS    += $(OUT)/lab/long-timers/edged $(OUT)/lab/long-timers/edgemon $(OUT)/lab/long-timers/edgectl
 # edged with records that crash it: tests/net/failover/test_crash_quarantine.sh.
 TOOLS    += $(OUT)/lab/edged-poison
 # A black box through the core again: tests/sim/replay.c.
@@ -264,7 +264,7 @@ $(OUT)/long-timers/%.o: %.c Makefile
 	$(Q)$(CC) $(ALL_CFLAGS) -DFAILURE_TIMER_FACTOR=8 -MMD -MP -c $< -o $@
 $(OUT)/lab/long-timers/edged: $(OUT)/cmd/daemon/main.o $(OUT)/tests/variants/explain.o $(LONG_TIMERS_OBJ) $(OUT)/libedge.a
 	$(LINK) -Wl,--wrap=verdict_examine
-$(OUT)/lab/long-timers/edgemon: $(OUT)/edgemon
+$(OUT)/lab/long-timers/edgemon $(OUT)/lab/long-timers/edgectl: $(OUT)/lab/long-timers/%: $(OUT)/%
 	@mkdir -p $(@D)
 	$(Q)ln -f $< $@
 $(OUT)/lab/speaks-%/version_built.o: tests/variants/speaks.c Makefile

@@ -87,6 +87,6 @@ ok 'a forgotten node returns after a restart' eventually 90 knows edge 'edge fou
 ok 'the token is revoked from another node' on spare edgectl mesh revoke "$id"
 ok '... and its tunnel closes' soon has_peers edge 3
 ok '... and it is not listed' is "$(fleet edge .id)" '[]'
-ok 'a return is then refused with the cause' fails_with 'the token is revoked' w2 mesh return
+ok 'a return is then refused with the cause' soon fails_with 'the token is revoked' w2 mesh return
 ok 'the attempt has not disturbed the node' no_problems edge w2
 tap_end

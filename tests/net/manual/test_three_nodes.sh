@@ -34,6 +34,7 @@ run() { # MACHINE WORD...
 	case "$machine $*" in
 	client\ *) lab_in client "$@" +retry=0 +time=1 ;;
 	*\ systemctl\ *\ nsd) nsd_unit "$machine" "$2" ;;
+	*\ edgectl\ status) on "$machine" "$@" --brief ;; # as at the reader's terminal
 	*) on "$machine" "$@" ;;
 	esac >"$LAB_DIR/output" 2>&1
 }
@@ -49,7 +50,7 @@ step() { # SHOWN MACHINE WORD...: SHOWN is the page's next line
 	kdig\ *) expected=$shown ;;
 	'edgectl mesh status') expected='*alive*alive*' ;;
 	'edgectl backend list') expected='*passing*passing*passing*passing*' ;;
-	'edgectl status') [ "$shown" = ... ] && expected='*53 *ams-1 ams-2 nyc-1 *::53 *ams-1 ams-2 nyc-1 *' || expected='*failing*' ;;
+	'edgectl status') [ "$shown" = ... ] && expected='*BGP*ams * 2/2 *2/2 *2/2 *nyc * 1/1 *2/2 *1/1 *' || expected='*failing*' ;;
 	'ip route show '*) expected="$shown*" ;;
 	'birdc show '*) expected='*198.51.100.0/24*2001:db8:100::/48*' ;;
 	'edgectl region undrain '*) soon eval 'lab_in r-ams ip route show 198.51.100.0/24 | grep core0' || return ;;

@@ -317,6 +317,11 @@ labels_a_container() {
 box_answers() { printf whoami | ip netns exec c "$lab/udpask" $VIP 7 1000 | grep '^box '; }
 # shellcheck source=tests/net/labels.sh
 . tests/net/labels.sh
+# With --node, edgefwd runs doctor and edged runs clients, each inside its sandbox.
+findings() { edgectl --json doctor "$@" | jq -r '.findings[] | "\(.level) \(.what)"' | sed 's/[0-9]\+/N/g'; }
+same_findings() { diff <(findings) <(findings --node a) && findings --node a | grep 'programs: '; }
+ok 'doctor --node finds what doctor finds' until_true 30 same_findings
+ok 'clients --node takes a sample' edgectl clients "$(edgectl --json service list | jq -r '.services[0].name')" --node a --seconds 1s
 ok 'control: edgelabels does not run without [containers]' test "$(property edgelabels ActiveState)" = inactive
 ok 'labels and a floating address are configured' prepare_extras
 ok "  the example hook gets the address from inside edgefwd's sandbox" until_true 90 answers

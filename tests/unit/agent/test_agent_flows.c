@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Queries for flow counts and drains between nodes, and the expiry of a backend's drain. The walk itself is made up. */
+#include <sodium.h>
+
 #include "edge/agent/flows/flows.h"
 #include "edge/maps/flow_census.h"
 #include "edge/model/outcome_report.h"

@@ -25,7 +25,6 @@ int agent_flows_count(struct agent *a, const struct agent_flows_request *request
 	return 0;
 }
 
-/* The fake mesh has no flows. tests/net/monitoring/test_outcomes.sh tests the figures. */
 /* Reads: a test calls the server as another node would. This node reaches no other node. */
 static struct {
 	agent_read_server *server;
@@ -56,7 +55,7 @@ int agent_read(struct agent *a, const struct agent_read_request *request, agent_
 	return err_set(e, -ENOSYS, "made up");
 }
 
-/* The fake mesh has no traffic. tests/net/monitoring/test_outcomes.sh tests the figures. */
+/* The fake mesh has no flows. tests/net/monitoring/test_outcomes.sh tests the figures. */
 struct agent_figures agent_recent(const struct agent *a, const char *service,
 				  const struct node_id *node, uint32_t token)
 {
@@ -147,7 +146,27 @@ const struct model_filter **agent_filters(const struct agent *a, size_t *ret_cou
 	return f;
 }
 
-/* Nobody is invited here. */
+/* Nobody is invited here, and no fleet token exists. */
+int agent_shared_write(struct agent *a, uint8_t kind, const char *key, struct model_bytes value,
+		       struct err *e)
+{
+	(void)a, (void)kind, (void)key, (void)value;
+	return err_set(e, -ENOSYS, "made up");
+}
+
+bool gossip_core_next_record(const struct gossip_core *c, size_t *cursor, struct record *ret_record)
+{
+	(void)c, (void)cursor, (void)ret_record;
+	return false;
+}
+
+bool gossip_core_get_record(const struct gossip_core *c, const struct node_id *id, uint8_t kind,
+			    const char *key, struct record *ret_record)
+{
+	(void)c, (void)id, (void)kind, (void)key, (void)ret_record;
+	return false;
+}
+
 void agent_set_guests(struct agent *a, const struct agent_guest *guest, size_t count)
 {
 	(void)a;

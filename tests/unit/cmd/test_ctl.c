@@ -21,7 +21,7 @@ static void test_status_when_asked_then_shows_nodes_services_backends(void **sta
 		"\"format\"=>\"gre\", \"relay\"=>\"\", "
 		"\"is_self\"=>false, "
 		"\"is_in_site\"=>false, \"is_site_only\"=>false, "
-		"\"is_summary\"=>false, \"is_removed\"=>false, "
+		"\"is_summary\"=>false, \"is_removed\"=>false, \"is_ephemeral\"=>false, "
 		"\"is_edge\"=>true, \"is_worker\"=>true, \"is_drained\"=>false, "
 		"\"has_forwarder\"=>true, "
 		"\"is_behind\"=>true, "
@@ -70,7 +70,7 @@ static void test_status_when_things_are_wrong_then_worst_comes_first(void **stat
 		 "\"text\"=>\"service dns (IPv6) has no usable backend (0 configured) (hop: "),
 		"Run `edgectl route show dns`",
 		"new flows avoid it where they can (hop: tunnel; service",
-		"run `edgectl node rm s1`",
+		"run `edgectl mesh invite --replace s1`, or `edgectl node rm s1` if",
 		"\"node_headless\", \"severity\"=>\"warning\"",
 		"\"backend_failing\"",
 		"\"records_differ\"",
@@ -400,7 +400,7 @@ static void test_verbs_when_asked_then_the_agent_gets_what_was_meant(void **stat
 	set(&a, "service.add", CTL_A_ports, "udp/5000-5099");
 	set(&a, "service.add", CTL_A_policy, "hash=source");
 	set(&a, "service.add", CTL_A_policy, "pps=500");
-	must_have(ask("service.add", &a), "{\"text\"=>\"done\"}");
+	must_have(ask("service.add", &a), "{\"text\"=>\"done\", \"changed\"=>false}");
 	ip_parse("192.0.2.9", &ip);
 	assert_string_equal(fake.got_service.name, "game");
 	assert_true(ip_equal(&fake.got_service.vip[0], &ip));
@@ -413,7 +413,7 @@ static void test_verbs_when_asked_then_the_agent_gets_what_was_meant(void **stat
 	set(&a, "service.set", CTL_A_name, "game");
 	set(&a, "service.set", CTL_A_policy, "pps=off");
 	set(&a, "service.set", CTL_A_policy, "quic=on");
-	must_have(ask("service.set", &a), "{\"text\"=>\"done\"}");
+	must_have(ask("service.set", &a), "{\"text\"=>\"done\", \"changed\"=>false}");
 	assert_string_equal(fake.got_spec, "game");
 	assert_int_equal(fake.got_policies, 2);
 	assert_string_equal(fake.got_policy[1], "quic=on");
@@ -424,7 +424,7 @@ static void test_verbs_when_asked_then_the_agent_gets_what_was_meant(void **stat
 	set(&a, "filter.add", CTL_A_service, "game");
 	set(&a, "filter.add", CTL_A_reason, "the office");
 	set(&a, "filter.add", CTL_A_author, "ann");
-	must_have(ask("filter.add", &a), "{\"text\"=>\"done\"}");
+	must_have(ask("filter.add", &a), "{\"text\"=>\"done\", \"changed\"=>false}");
 	assert_int_equal(fake.got_filter.verb, DP_FILTER_ALLOW);
 	assert_int_equal(fake.got_filter.prefix.bits, 32);
 	assert_string_equal(fake.got_filter.service, "game");
@@ -435,7 +435,7 @@ static void test_verbs_when_asked_then_the_agent_gets_what_was_meant(void **stat
 	a = (struct ctl_args){0};
 	set(&a, "filter.rm", CTL_A_prefix, "192.0.2.7");
 	set(&a, "filter.rm", CTL_A_service, "*");
-	must_have(ask("filter.rm", &a), "{\"text\"=>\"done\"}");
+	must_have(ask("filter.rm", &a), "{\"text\"=>\"done\", \"changed\"=>false}");
 	assert_int_equal(fake.got_filter.prefix.bits, 128);
 	assert_string_equal(fake.got_filter.service, "");
 

@@ -188,7 +188,8 @@ static void test_verify_when_the_client_goes_then_its_process_is_ended(void **st
 	}
 	must_have(ask("converged", &none), "is_converged");
 	must_refuse("verify", &none, -EBUSY,
-		    "edged is already running 2 plan or verify requests; try again later");
+		    "edged is already running 2 long requests, such as plan or verify; try again "
+		    "later");
 	fake.verify = FAKE_VERIFY_DIES;
 	wait_for_end(fd[0]); /* and at the end one is still at work */
 }

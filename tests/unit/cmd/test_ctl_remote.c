@@ -32,8 +32,8 @@ static int serve(const void *request, size_t bytes, enum flow_rights rights, boo
 	return rc ? e.code : 0;
 }
 
-static int call(const char *method, const char *params, enum flow_rights rights,
-		bool is_from_writer)
+static int read_as_peer(const char *method, const char *params, enum flow_rights rights,
+			bool is_from_writer)
 {
 	msgpack_sbuffer request = {0};
 	int rc;
@@ -56,12 +56,12 @@ static void test_read_when_method_is_not_for_other_nodes_then_refused(void **sta
 		snprintf(word, sizeof(word), " %s ", method);
 		if (strstr(" stats route.show trace export doctor clients ", word))
 			allowed++;
-		else if (call(method, "\x80", FLOW_ROOT, true) != -EINVAL ||
+		else if (read_as_peer(method, "\x80", FLOW_ROOT, true) != -EINVAL ||
 			 !memmem(fake_reads.reply, fake_reads.reply_bytes, "other nodes", 11))
 			fail_msg("%s was not refused", method);
 	}
 	assert_int_equal(allowed, 6);
-	assert_int_equal(call("export", "\x80", FLOW_READER, true), 0);
+	assert_int_equal(read_as_peer("export", "\x80", FLOW_READER, true), 0);
 }
 
 static void test_read_when_rights_are_lacking_then_refused(void **state)
@@ -70,9 +70,9 @@ static void test_read_when_rights_are_lacking_then_refused(void **state)
 			  "dns";
 
 	(void)state;
-	assert_int_equal(call("clients", dns, FLOW_READER, true), -EACCES);
-	assert_int_equal(call("clients", dns, FLOW_ROOT, false), -EACCES);
-	assert_int_equal(call("export", "\x80", FLOW_ROOT, false), -EACCES);
+	assert_int_equal(read_as_peer("clients", dns, FLOW_READER, true), -EACCES);
+	assert_int_equal(read_as_peer("clients", dns, FLOW_ROOT, false), -EACCES);
+	assert_int_equal(read_as_peer("export", "\x80", FLOW_ROOT, false), -EACCES);
 }
 
 static void test_read_when_request_is_cut_or_doubled_then_refused(void **state)

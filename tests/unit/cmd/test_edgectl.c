@@ -129,7 +129,7 @@ static void test_commands_when_json_then_the_result_as_it_is(void **state)
 		json_decref(j);
 	}
 	assert_int_equal(run("service add x --vip 192.0.2.7 --port udp/1 --json"), 0);
-	must_print("{\n  \"text\": \"done\"\n}\n");
+	must_print("{\n  \"text\": \"done\",\n  \"changed\": false\n}\n");
 }
 
 static void test_lists_when_asked_then_tables(void **state)

@@ -56,7 +56,7 @@ static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 		{"filter add deny 192.0.2.1 --why a --why b", "--why can be given only once"},
 		{"mesh invite --uses 0", "--uses: got '0', expected a number from 1 to 1000000000"},
 		{"mesh invite --for 25h",
-		 "--for: got '25h', expected a duration from 1s to 1d, such as 30s"},
+		 "--for: got 25 h, expected at most 1d, or 366d with --fleet"},
 		{"wait --converged --timeout 1500ms",
 		 "--timeout: got '1500ms', expected a duration from 1s to 1d, such as 30s"},
 		{"service rm", "the argument NAME is missing"},
@@ -280,8 +280,9 @@ static void test_completion_when_line_is_begun_then_offers_what_fits(void **stat
 		{"edgectl service set dns clo", "closed=on closed=off"},
 		{"edgectl service set dns pps=5 quic=", "on off"},
 		{"edgectl service set dns sp", "spill="},
-		{"edgectl filter add ", "deny allow --service --why --for --owner --force "
-					"--message --guard --json --socket --help"},
+		{"edgectl filter add ",
+		 "deny allow --service --why --for --owner --if-needed --force "
+		 "--message --guard --json --socket --help"},
 		{"edgectl filter add deny 192.0.2.0/24 --se", "--service"},
 		{"edgectl filter rm 192.0.2.0/24 --service d", "dns"},
 		{"edgectl route show d", "dns"},

@@ -406,7 +406,7 @@ static void set_longest(struct model_service *s, size_t row)
 	char values[128], text[160], *rest = values;
 	const char *value;
 
-	snprintf(values, sizeof(values), "%s|1000000000|604800|65537|3600|128|100|32|ams:30",
+	snprintf(values, sizeof(values), "%s|1000000000|604800|65537|3600|128|100|32|ams:30|http",
 		 table[row].form);
 	while ((value = strsep(&rest, "|"))) {
 		struct model_service was = *s;
@@ -414,6 +414,7 @@ static void set_longest(struct model_service *s, size_t row)
 		snprintf(text, sizeof(text), "%s=%s", table[row].name, value);
 		if (!model_policy_set(s, text, NULL) &&
 		    (s->hash != was.hash || s->dials[0] != was.dials[0] ||
+		     s->check[0] != was.check[0] ||
 		     memcmp(&s->policy, &was.policy, sizeof(was.policy)) != 0))
 			return;
 	}
