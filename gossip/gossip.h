@@ -80,7 +80,7 @@ enum gossip_input_kind {
 	GOSSIP_IN_SET_REGION_GONE, /* key: its name */
 	GOSSIP_IN_SET_PATH,	   /* what: the path; buf: the member's id */
 	GOSSIP_IN_SET_UNSAVED,
-	GOSSIP_IN_SET_TENURE	   /* number: the tenure; buf: the node's id */
+	GOSSIP_IN_SET_TENURE /* number: the tenure; buf: the node's id */
 };
 #define GOSSIP_IN_LAST GOSSIP_IN_SET_TENURE
 struct gossip_input {
