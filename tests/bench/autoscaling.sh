@@ -42,9 +42,9 @@ internet
 machine founder internet 192.0.3.10
 machine edge internet $VIP
 machine spare internet 198.19.0.10
-first=$(on founder edgectl --json mesh init --region fra 2>/dev/null | jq -er .token) || lab_die 'no mesh'
-on edge edgectl mesh join "$first" --region fra --share $VIP >/dev/null 2>&1 || lab_die 'edge cannot join'
-on spare edgectl mesh join "$first" --region fra >/dev/null 2>&1 || lab_die 'spare cannot join'
+first_token=$(on founder edgectl --json mesh init --region fra 2>/dev/null | jq -er .token) || lab_die 'no mesh'
+on edge edgectl mesh join "$first_token" --region fra --share $VIP >/dev/null 2>&1 || lab_die 'edge cannot join'
+on spare edgectl mesh join "$first_token" --region fra >/dev/null 2>&1 || lab_die 'spare cannot join'
 on edge edgectl service add hello --vip shared --port udp/7000 --check udp >/dev/null
 lab_app hello spare "$OUT/lab/flows" serve 7000 spare
 soon on spare edgectl backend add hello 198.19.0.10:7000

@@ -25,11 +25,11 @@ machine spare internet 198.18.0.10
 machine w1 internet 198.18.1.10
 machine w2 internet 198.18.2.10
 home nat 198.51.100.7 192.168.1.20
-first=$(on founder edgectl --json mesh init --region ams ${MESH_OPTIONS:+"$MESH_OPTIONS"} 2>/dev/null | jq -er .token) || lab_die 'no mesh'
+first_token=$(on founder edgectl --json mesh init --region ams ${MESH_OPTIONS:+"$MESH_OPTIONS"} 2>/dev/null | jq -er .token) || lab_die 'no mesh'
 ok 'a token with only one node comes with a warning' like "$(on founder edgectl mesh invite --fleet --for 1s 2>&1)" '*its only node is lost*'
-on edge edgectl mesh join "$first" --region fra --share $VIP >/dev/null 2>&1 &
+on edge edgectl mesh join "$first_token" --region fra --share $VIP >/dev/null 2>&1 &
 joining=$!
-{ on spare edgectl mesh join "$first" --region nyc >/dev/null 2>&1 && wait $joining; } || lab_die 'the permanent nodes cannot join'
+{ on spare edgectl mesh join "$first_token" --region nyc >/dev/null 2>&1 && wait $joining; } || lab_die 'the permanent nodes cannot join'
 on edge edgectl service add hello --vip shared --port udp/7000 >/dev/null
 
 ok 'an ordinary token cannot last a year' fails_with '366d with --fleet' founder mesh invite --for 365d
@@ -76,7 +76,8 @@ ok 'a node that is cut off is forgotten' soon eval 'knows edge "edge founder spa
 ok 'it does not forget the permanent nodes' knows nat 'edge founder nat spare'
 old=$(on edge edgectl --json keys list | jq -r '.keys[0].id')
 new=$(on edge edgectl --json keys add | jq -r '.text | split(" ")[1]')
-ok 'the cluster key changes meanwhile' soon eval 'on edge edgectl keys use "$new" && on edge edgectl keys rm "$old"'
+rotate() { on edge edgectl keys use "$new" && on edge edgectl keys rm "$old"; }
+ok 'the cluster key changes meanwhile' soon rotate
 soon eval 'is "$(on spare edgectl --json keys list | jq "[.keys[] | select(.id == \"$old\")] | length")" 0'
 cut_off del
 ok 'it returns by itself, and serves' eventually 90 serves nat
