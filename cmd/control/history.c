@@ -1,33 +1,18 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* The methods of the history of changes. docs/reference/json.md describes their results. */
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
 #include "cmd/control/internal.h"
+#include "cmd/rpc/change_id.h"
 #include "edge/agent/guard/guard.h"
 #include "edge/model/privacy.h"
 
-#define ID_DIGITS 8
 #define MINUTE_MS 60000
 #define MARKS_PER_TOPIC 2000 /* objects; twice as many as the status page has services */
 #define MARKS_OF_BANS 100
 #define MARKS_IN_A_ROW 4 /* objects of one entry and one service */
-
-static int parse_id(const struct ctl_args *a, uint32_t *ret_id, struct err *e)
-{
-	uint32_t id = (uint32_t)strtoul(a->change, NULL, 16);
-
-	if ((a->has & CTL_BIT(change)) &&
-	    (!id || strspn(a->change, "0123456789abcdefABCDEF") != ID_DIGITS ||
-	     a->change[ID_DIGITS]))
-		return err_set(e, -EINVAL,
-			       "ID: got '%s', expected 8 hex digits from edgectl history",
-			       a->change);
-	*ret_id = id;
-	return 0;
-}
 
 static void put_value(struct ctl_out *o, const char *key, const char *value)
 {
@@ -225,26 +210,54 @@ static int list_marks(const struct ctl_look *l, const struct ctl_args *a, struct
 
 /* ---- the methods */
 
+/* Finds the order of the entry that has first created the service, or 0 if that entry has expired. False: the name is unknown. */
+static bool find_beginning(const struct ctl_look *l, const char *service, uint64_t *ret_order)
+{
+	bool is_known = false;
+
+	for (size_t i = 0; i < l->v.view->service_count; i++)
+		is_known |= !strcmp(l->v.view->service[i].name, service);
+	HISTORY_EACH (e, agent_change_log(l->cfg->agent)) {
+		for (const struct history_item *i = e->item; i < e->item + e->count; i++) {
+			if (strcmp(history_subject_of(i).service, service) != 0)
+				continue;
+			is_known = true;
+			*ret_order = i->kind == MODEL_KIND_SERVICE && i->role == HISTORY_WRITE &&
+						     !i->was.len
+					     ? e->head.order
+					     : 0;
+			break;
+		}
+	}
+	return is_known;
+}
+
 int ctl_change_list(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
 		    struct err *e)
 {
 	const struct history *h = agent_change_log(l->cfg->agent);
+	uint64_t beginning = 0;
 	size_t count = 0;
 	uint32_t id = 0;
 
 	if (a->has & CTL_BIT(verb))
 		return list_marks(l, a, o, e);
-	if (parse_id(a, &id, e))
+	if (ctl_change_id(a, &id, e))
 		return e->code;
 	if (id && !history_find(h, id))
 		return err_set(e, -ENOENT, "there is no change %08x; see edgectl history", id);
+	if (a->service[0] && !find_beginning(l, a->service, &beginning))
+		return err_set(e, -ENOENT,
+			       "there is no service %s, and the history has no change of it",
+			       a->service);
 	ctl_key_array(o, "changes");
 	HISTORY_EACH (entry, h) {
 		const struct history_entry *about =
 			entry->count ? entry : history_find(h, entry->refers);
 
 		if (id ? entry->head.id != id
-		       : (entry->count || a->service[0]) && !has_listed(about, a->service))
+		       : entry->head.order < beginning || ((entry->count || a->service[0]) &&
+							   !has_listed(about, a->service)))
 			continue;
 		if (++count > a->count && a->count)
 			break;
@@ -258,12 +271,12 @@ int ctl_change_list(const struct ctl_look *l, const struct ctl_args *a, struct c
 int ctl_change_guard(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
 		     struct err *e)
 {
-	static const char *const states[] = {"watching", "kept", "unjudged", "reverted",
-					     "not_reverted"};
+	static const char *const states[] = {"watching", "kept",	 "unjudged",
+					     "reverted", "not_reverted", "replaced"};
 	const struct guard_progress *p;
 	uint32_t id = 0;
 
-	if (parse_id(a, &id, e))
+	if (ctl_change_id(a, &id, e))
 		return e->code;
 	p = agent_guard_progress(l->cfg->agent, id);
 	if (!p)
@@ -289,7 +302,7 @@ int ctl_change_undo(struct agent *agent, const struct ctl_args *a, const struct 
 {
 	uint32_t id = 0;
 
-	if (parse_id(a, &id, e))
+	if (ctl_change_id(a, &id, e))
 		return e->code;
 	agent_undo(agent, id, HISTORY_UNDO, q);
 	return 0;

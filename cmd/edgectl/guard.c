@@ -51,8 +51,11 @@ static int show_end(const struct ectl_line *l, const msgpack_object *r, struct e
 	}
 	if (ectl_has(r, "failure"))
 		ectl_error_line("edgectl: %s", ectl_str(r, "failure"));
-	err_set(e, -ECANCELED, "change %s %s reverted: %s", id,
-		is_in(r, "reverted") ? "was" : "could not be fully", reason);
+	err_set(e, -ECANCELED, "change %s %s: %s", id,
+		is_in(r, "reverted")   ? "was reverted"
+		: is_in(r, "replaced") ? "is not confirmed"
+				       : "could not be fully reverted",
+		reason);
 	return CTL_REFUSED;
 }
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cmd/edgectl/edgectl.h"
+#include "cmd/rpc/change_id.h"
 
 #define RECENT_CHANGES 50 /* among which an undo looks for its own entries */
 #define SEQUEL_POLLS 100  /* of 100 ms; another node gives up on an undo after 5 s */
@@ -126,12 +127,36 @@ static int show_restored(struct ctl_client *c, const char *id, struct err *e)
 	return rc;
 }
 
+/* The node of the backends has refused its part of the undo, so the other part must not stay either. */
+static int take_back(const struct ectl_line *l, struct ctl_client *c, const msgpack_object *undo,
+		     struct err *e)
+{
+	struct ctl_args a = {.has = CTL_BIT(change)};
+	struct ectl_line forced = *l;
+	const msgpack_object *result;
+	char why[ECTL_TEXT_MAX];
+
+	forced.is_forced = true;
+	snprintf(a.change, sizeof(a.change), "%s", ectl_str(undo, "id"));
+	ectl_text(undo, "failure", why);
+	if (ectl_change(&forced, c, "change.undo", &a, &result, e))
+		ectl_error_line("edgectl: the undo %s stays partly in effect: %s", a.change,
+				e->text);
+	else
+		ectl_error_line("edgectl: the undo %s is taken back, so nothing is changed",
+				a.change);
+	err_set(e, -EBUSY, "the backends were not restored: %s", why);
+	return CTL_REFUSED;
+}
+
 static int run_undo(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		    struct err *e)
 {
 	const msgpack_object *result, *entry = NULL;
 	int rc = ectl_change_confirmed(l, c, &result, e);
 
+	if (rc == CTL_REFUSED && e->code == -EXDEV)
+		ectl_error_line("edgectl: a backend's port would move; --force makes the change");
 	if (rc)
 		return rc;
 	if (!l->args.guard) /* a guard has already kept it */
@@ -140,17 +165,21 @@ static int run_undo(const struct ectl_line *l, struct ctl_client *c, enum ectl_e
 		rc = await_sequel(c, ectl_str(result, "change"), &entry, e);
 	if (rc)
 		return rc;
-	if (ectl_has(entry, "failure")) {
-		err_set(e, -EBUSY, "the backends were not restored: %s",
-			ectl_str(entry, "failure"));
-		return CTL_REFUSED;
-	}
+	if (ectl_has(entry, "failure"))
+		return take_back(l, c, entry, e);
 	if (ectl_has(entry, "waits_for"))
 		ectl_error_line("edgectl: warning: node %s does not answer; it will restore its "
 				"backends when it is back",
 				ectl_str(entry, "waits_for"));
 	ectl_answer(l, result, ret_exit);
 	return l->is_json || !entry ? 0 : show_restored(c, ectl_str(result, "change"), e);
+}
+
+static int check_id(struct ectl_line *l, struct err *e)
+{
+	uint32_t id;
+
+	return ctl_change_id(&l->args, &id, e);
 }
 
 const struct ectl_command ectl_history_commands[] = {
@@ -161,6 +190,7 @@ const struct ectl_command ectl_history_commands[] = {
 	 .positional = {{"SERVICE", ECTL_PARAM(service), .is_optional = true}},
 	 .option = {{"count", "N", "show only the newest N changes", ECTL_PARAM(count)},
 		    {"id", "ID", "show only this change", ECTL_PARAM(change)}},
+	 .check = check_id,
 	 .show = show_history},
 	{0},
 };
@@ -169,11 +199,15 @@ const struct ectl_command ectl_undo_commands[] = {
 	{.noun = "undo",
 	 .method = "change.undo",
 	 .help = "Revert one change of the history.",
-	 .details = "Without ID, the command reverts the newest change of any operator that is not "
-		    "undone yet. It is refused if a later change has set one of the same fields.",
+	 .details = "Without ID, the command reverts the newest command of any operator that is "
+		    "neither undone nor an undo. "
+		    "It is refused if it would replace the value of a later change. "
+		    "It needs --force to move a backend's port, or to remove a service that has "
+		    "later backends.",
 	 .example = "edgectl undo 3fa41c07",
 	 .positional = {{"ID", ECTL_PARAM(change), .is_optional = true}},
 	 .option = {ECTL_CHANGE_OPTIONS},
+	 .check = check_id,
 	 .run = run_undo,
 	 .show = ectl_show_text},
 	{0},

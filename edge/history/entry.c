@@ -55,8 +55,9 @@ int history_entry_encode(struct history_entry *e, msgpack_sbuffer *body)
 	       items.size + ITEM_BYTES_MAX + HEADING_BYTES_MAX <= BODY_BYTES_MAX)
 		err = append_item(&items, &e->item[count++]);
 	e->left_out += (uint32_t)(e->count - count);
-	model_pack_begin(&p, heading, sizeof(heading), 11);
+	model_pack_begin(&p, heading, sizeof(heading), 12);
 	model_pack_key_bool(&p, "f", e->is_forced);
+	model_pack_key_bool(&p, "w", e->accepts_moves);
 	model_pack_key_uint(&p, "y", e->type);
 	model_pack_key_uint(&p, "t", e->unix_ms);
 	model_pack_key_free_text(&p, "n", e->node, sizeof(e->node));
@@ -126,6 +127,7 @@ int history_entry_decode(struct model_bytes body, struct history_entry *e)
 		MODEL_FREE_TEXT("u", e->author),
 		MODEL_FREE_TEXT("m", e->message),
 		MODEL_BOOL("f", e->is_forced),
+		MODEL_BOOL("w", e->accepts_moves),
 		MODEL_UINT("r", e->refers, UINT32_MAX),
 		MODEL_UINT("g", e->guard_s, UINT32_MAX),
 		MODEL_UINT("c", e->command_hash, UINT32_MAX),

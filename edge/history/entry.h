@@ -33,7 +33,8 @@ enum history_topic {
 	HISTORY_SERVICES,
 	HISTORY_BACKENDS,
 	HISTORY_FILTERS,
-	HISTORY_BANS,
+	HISTORY_MINOR_FILTERS, /* they are leases, or deny one address */
+	HISTORY_BANS,	       /* they are both, and have no message */
 	HISTORY_TOPICS
 };
 enum history_role {
@@ -50,7 +51,8 @@ struct history_item {
 	const char *key;
 	const char *field; /* of a conflict, "" = a removal; of a node's removal, the node */
 	struct model_bytes was, is; /* record values; empty if the object does not exist */
-	uint64_t base, version;	    /* of a shared record: history_version() */
+	/* Of a shared record: history_version(). The base of a new backend is the version of its service. */
+	uint64_t base, version;
 };
 
 struct history_head { /* each part repeats it */
@@ -65,6 +67,7 @@ struct history_entry {
 	struct node_id writer; /* of its records */
 	uint8_t type;
 	bool is_forced;
+	bool accepts_moves; /* its author was told that a backend's ports move or no longer fit */
 	uint32_t refers, guard_s;
 	uint32_t command_hash; /* of a guarded command, to recognize its repetition */
 	uint32_t left_out;     /* items for which the entry had no room */
@@ -102,6 +105,8 @@ struct history_subject {
 struct history_subject history_subject_of(const struct history_item *item);
 void history_item_diff(const struct history_item *item, struct model_diff *ret_diff);
 bool history_item_sets(const struct history_item *item, const char *field);
+/* The same, but the creation or removal of an object also decides the fields that have their default. */
+bool history_item_decides(const struct history_item *item, const char *field);
 bool history_is_ban(struct model_bytes filter); /* it denies one address, or one IPv6 /64 */
 bool history_is_same_object(const struct history_item *a, const struct history_item *b);
 const char *history_value_text(const char *value); /* of a field; an empty one is "(default)" */

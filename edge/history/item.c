@@ -56,6 +56,12 @@ bool history_item_sets(const struct history_item *item, const char *field)
 	return item->role == HISTORY_WRITE && model_diff_has(&d, field);
 }
 
+bool history_item_decides(const struct history_item *item, const char *field)
+{
+	return item->role == HISTORY_WRITE &&
+	       (!item->was.len || !item->is.len || history_item_sets(item, field));
+}
+
 bool history_is_ban(struct model_bytes filter)
 {
 	struct model_filter f;
@@ -85,11 +91,11 @@ static void describe_conflict(const struct history_item *item, const struct mode
 			 item->loser_id);
 	else if (!item->is.len)
 		snprintf(text, HISTORY_TEXT_MAX,
-			 "%.24s=%.200s of change %08x was discarded, and the removal stands",
+			 "%.36s=%.200s of change %08x was discarded, and the removal stands",
 			 item->field, lost, item->loser_id);
 	else
 		snprintf(text, HISTORY_TEXT_MAX,
-			 "%.24s=%.140s of change %08x was discarded in favour of %.100s",
+			 "%.36s=%.128s of change %08x was discarded in favour of %.100s",
 			 item->field, lost, item->loser_id, kept);
 }
 

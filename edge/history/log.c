@@ -170,16 +170,17 @@ static bool assemble(struct log_entry *x)
 static bool overwrites(const struct history_entry *later, const struct history_item *conflict)
 {
 	for (const struct history_item *i = later->item; i < later->item + later->count; i++)
-		if (i->role == HISTORY_WRITE && history_is_same_object(i, conflict) &&
-		    (!i->is.len || !i->was.len || history_item_sets(i, conflict->field)))
+		if (history_is_same_object(i, conflict) && history_item_decides(i, conflict->field))
 			return true;
 	return false;
 }
 
-/* A conflict is closed when an operator accepts it, or sets its field again. */
+/* A conflict is closed when an operator accepts it, sets its field again, or takes back the undo that has failed. */
 static void close_conflicts(struct history_entry *e, const struct history_entry *later)
 {
-	bool is_resolved = later->type == HISTORY_RESOLVED && later->refers == e->head.id;
+	bool is_resolved =
+		(later->type == HISTORY_RESOLVED && later->refers == e->head.id) ||
+		(e->type == HISTORY_SEQUEL && history_is_undo(later) && later->refers == e->refers);
 
 	if (!e->has_conflicts || later->head.order <= e->head.order ||
 	    later->type == HISTORY_MERGE ||

@@ -57,8 +57,19 @@ const struct history_entry *history_backends_of(const struct history *h,
 						const struct history_entry *e);
 /* If `e` is an undo that another node has yet to complete, returns the entry with that node's backends. */
 const struct history_entry *history_awaited(const struct history *h, const struct history_entry *e);
-/* Has a later entry set a field that `e` has set, or removed its object? This also takes O(items of e). */
-bool history_is_overwritten(const struct history *h, const struct history_entry *e);
+/* A later command, not undone, that has set a field of `e` or removed its object. This also takes O(items of e). */
+const struct history_entry *history_overwritten_by(const struct history *h,
+						   const struct history_entry *e);
+/* A later command, not undone, that has given a field of this item of `e` the value that it has `now`. With a NULL field, one that
+ * has created or removed the object, or stated it whole. */
+const struct history_entry *history_set_again_by(const struct history *h,
+						 const struct history_entry *e,
+						 const struct history_item *item, const char *field,
+						 const struct model_declared *now);
+/* The newest command, not undone, that has added this backend, and the service as that command knew it. NULL: one is unknown. */
+const struct history_entry *history_backend_origin(const struct history *h,
+						   const struct node_id *owner, const char *key,
+						   struct model_bytes *ret_service);
 /* The newest write of the object of `like`, and of this field unless it is NULL. `owner` matters only for a backend. */
 const struct history_item *history_last_write(const struct history *h,
 					      const struct history_item *like, const char *field,

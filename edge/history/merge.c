@@ -102,6 +102,7 @@ const struct history_step *history_merge_next(struct history_merge *m, bool *ret
 /* The commands that have set a field on only one of the two sides. */
 struct setters {
 	const struct history_step *first_lost, *last_lost, *first_current;
+	bool has_other_object; /* a side has removed or created it, so the two may share only a name */
 };
 
 static struct setters setters_of(const struct history_merge *m, const char *field)
@@ -110,8 +111,9 @@ static struct setters setters_of(const struct history_merge *m, const char *fiel
 
 	for (const struct history_step *s = m->step; s < m->step + m->count; s++) {
 		if ((s->marks != LOST && s->marks != CURRENT) || !is_command(s) ||
-		    !history_item_sets(s->item, field))
+		    !history_item_decides(s->item, field))
 			continue;
+		found.has_other_object |= !s->item->was.len || !s->item->is.len;
 		if (s->marks == CURRENT) {
 			found.first_current = found.first_current ?: s;
 		} else {
@@ -134,7 +136,7 @@ static bool has_replaced(const struct history_step *s, const char *field, const 
 static bool is_uncontested(const struct history_merge *m, const struct setters *by,
 			   const struct model_diff *d)
 {
-	return by->first_lost && !by->first_current &&
+	return by->first_lost && !by->first_current && !by->has_other_object &&
 	       by->first_lost->item->version > m->known_from &&
 	       has_replaced(by->first_lost, d->name, d->was);
 }
@@ -158,7 +160,8 @@ static bool try_fields(struct history_merge *m, const struct model_declared *fro
 	struct model_declared merged = *m->value;
 
 	for (size_t i = 0; i < count; i++)
-		model_field_copy(&merged, from, field[i]);
+		if (!model_field_copy(&merged, from, field[i]))
+			return false;
 	if (!m->is_valid_cb(&merged, m->arg))
 		return false;
 	*m->value = merged;

@@ -2,6 +2,8 @@
 /* Follows the references between the entries of the history. */
 #include "edge/history/log.h"
 
+#include <string.h>
+
 bool history_is_undo(const struct history_entry *e)
 {
 	return e->type == HISTORY_UNDO || e->type == HISTORY_REVERT;
@@ -98,24 +100,119 @@ const struct history_item *history_last_write(const struct history *h,
 	return history_write_before(h, ret_entry, like, field, owner);
 }
 
-static bool overwrites(const struct history_item *later, const struct history_item *item)
+/* ---- later commands */
+
+struct write {
+	const struct history_entry *entry;
+	const struct history_item *item;
+};
+
+static bool is_order_for(struct write order, struct write backend)
+{
+	char key[2 * MODEL_KEY_MAX];
+
+	if (order.item->kind != MODEL_KIND_WEIGHT || backend.item->kind != MODEL_KIND_BACKEND)
+		return false;
+	snprintf(key, sizeof(key), "backend/%s/%s", backend.entry->node, backend.item->key);
+	return !strcmp(order.item->key, key);
+}
+
+/* The key of a lease is only a slot, so the caller must compare the filters. */
+static bool is_same_target(struct write a, struct write b)
+{
+	if (a.item->kind == MODEL_KIND_LEASE)
+		return b.item->kind == MODEL_KIND_LEASE;
+	return history_is_same_object(a.item, b.item) &&
+	       (a.item->kind != MODEL_KIND_BACKEND ||
+		!node_id_cmp(&a.entry->writer, &b.entry->writer));
+}
+
+static bool overwrites(struct write later, struct write w)
 {
 	struct model_diff d;
 
-	if (later->role != HISTORY_WRITE || !history_is_same_object(later, item))
+	if (!history_is_same_object(later.item, w.item) || !is_same_target(later, w))
 		return false;
-	for (history_item_diff(item, &d); model_diff_next(&d);)
-		if (history_item_sets(later, d.name))
+	for (history_item_diff(w.item, &d); model_diff_next(&d);)
+		if (history_item_sets(later.item, d.name))
 			return true;
-	return !later->is.len;
+	return !later.item->is.len;
 }
 
-bool history_is_overwritten(const struct history *h, const struct history_entry *e)
+const struct history_entry *history_overwritten_by(const struct history *h,
+						   const struct history_entry *e)
 {
 	for (const struct history_entry *x = history_next(h, NULL); x != e; x = history_next(h, x))
-		for (size_t i = 0; x->type <= HISTORY_REVERT && i < x->count; i++)
+		for (size_t i = 0; x->type <= HISTORY_FILES && i < x->count; i++)
 			for (size_t k = 0; k < e->count; k++)
-				if (overwrites(&x->item[i], &e->item[k]))
-					return true;
-	return false;
+				if (overwrites((struct write){x, &x->item[i]},
+					       (struct write){e, &e->item[k]}) &&
+				    !history_undone_by(h, x))
+					return x;
+	return NULL;
+}
+
+/* A write with another value has lost a conflict, or was replaced by an older release. */
+static bool has_written(const struct history_item *i, const char *field,
+			const struct model_declared *now)
+{
+	struct model_declared room, *is = model_object_decode(i->kind, i->is, &room);
+	struct model_diff d;
+
+	if (i->kind == MODEL_KIND_LEASE)
+		return is && is->filter.lease.id == now->filter.lease.id &&
+		       is->filter.lease.slot == now->filter.lease.slot;
+	model_diff_begin(&d, is, now);
+	if (field)
+		return is && history_item_decides(i, field) && !model_diff_has(&d, field);
+	if (i->kind == MODEL_KIND_SERVICE || i->kind == MODEL_KIND_BACKEND)
+		return now ? !i->was.len : !is;
+	return !model_diff_next(&d);
+}
+
+const struct history_entry *history_set_again_by(const struct history *h,
+						 const struct history_entry *e,
+						 const struct history_item *item, const char *field,
+						 const struct model_declared *now)
+{
+	const bool is_weight = field && !strcmp(field, "weight");
+	const struct write w = {e, item};
+
+	if (item->kind == MODEL_KIND_LEASE && !now)
+		return NULL;
+	for (const struct history_entry *x = history_next(h, NULL); x != e;
+	     x = history_next(h, x)) {
+		for (size_t i = 0; x->type <= HISTORY_FILES && i < x->count; i++) {
+			const struct write later = {x, &x->item[i]};
+
+			if ((is_same_target(later, w) ||
+			     (is_weight && (is_order_for(later, w) || is_order_for(w, later)))) &&
+			    has_written(later.item, field, now) && !history_undone_by(h, x))
+				return x;
+		}
+	}
+	return NULL;
+}
+
+const struct history_entry *history_backend_origin(const struct history *h,
+						   const struct node_id *owner, const char *key,
+						   struct model_bytes *ret_service)
+{
+	struct history_item like = {.kind = MODEL_KIND_BACKEND, .key = key};
+	const struct history_subject subject = history_subject_of(&like);
+	const struct history_entry *origin = NULL, *at = NULL;
+	const struct history_item *added, *i;
+
+	do
+		added = history_write_before(h, &origin, &like, NULL, owner);
+	while (added &&
+	       (added->was.len || origin->type > HISTORY_FILES || history_undone_by(h, origin)));
+	like = (struct history_item){.kind = MODEL_KIND_SERVICE, .key = subject.service};
+	while (added && (i = history_write_before(h, &at, &like, NULL, NULL))) {
+		if (i->version == added->base || i->base == added->base) {
+			*ret_service = i->version == added->base ? i->is : i->was;
+			return origin;
+		}
+	}
+	return NULL;
 }

@@ -6,7 +6,10 @@
 #include <time.h>
 
 #include "bpf/abi/dp_abi.h"
+#include "edge/model/dial.h"
 #include "edge/model/settings.h"
+
+#define DIAL_PREFIX "dial."
 
 const char *model_object_key(const struct model_declared *d, char key[MODEL_KEY_MAX])
 {
@@ -71,7 +74,7 @@ struct model_declared *model_object_decode(uint8_t kind, struct model_bytes valu
 /* The elements of a list must be added one after another. */
 static void add_field(struct model_fields *f, const char *name, const char *value)
 {
-	struct model_line *l = &f->field[f->count];
+	struct model_named_value *l = &f->field[f->count];
 
 	if (f->count && !strcmp(l[-1].key, name)) {
 		size_t len = strlen(l[-1].value);
@@ -101,6 +104,18 @@ static void add_time(struct model_fields *f, const char *name, time_t unix_s)
 		add_field(f, name, text);
 }
 
+static void add_dials(struct model_fields *f, const char *list)
+{
+	char name[sizeof(f->field->key)], pct[4];
+	struct model_dial d;
+
+	while (model_dial_next(&list, &d)) {
+		snprintf(name, sizeof(name), DIAL_PREFIX "%s", d.region);
+		snprintf(pct, sizeof(pct), "%u", d.pct);
+		add_field(f, name, pct);
+	}
+}
+
 void model_fields_of(const struct model_declared *d, struct model_fields *f)
 {
 	struct model_line line;
@@ -111,7 +126,10 @@ void model_fields_of(const struct model_declared *d, struct model_fields *f)
 	case MODEL_KIND_SERVICE:
 	case MODEL_KIND_BACKEND:
 		while (model_declared_next(d, &cursor, &line))
-			add_field(f, line.key, line.value);
+			if (!strcmp(line.key, "dial"))
+				add_dials(f, line.value);
+			else
+				add_field(f, line.key, line.value);
 		if (d->kind == MODEL_KIND_BACKEND && d->backend.is_draining)
 			add_field(f, "draining", "yes");
 		break;
@@ -159,8 +177,6 @@ static void copy_service_field(struct model_service *to, const struct model_serv
 	} else if (!strcmp(name, "edge")) {
 		memcpy(to->edge, from->edge, sizeof(to->edge));
 		to->edge_count = from->edge_count;
-	} else if (!strcmp(name, "dial")) {
-		memcpy(to->dials, from->dials, sizeof(to->dials));
 	} else if (!strcmp(name, "check")) {
 		memcpy(to->check, from->check, sizeof(to->check));
 	} else if (!strcmp(name, "hash")) {
@@ -173,9 +189,20 @@ static void copy_service_field(struct model_service *to, const struct model_serv
 #undef X
 }
 
-void model_field_copy(struct model_declared *to, const struct model_declared *from,
+static bool copy_dial(struct model_service *to, const struct model_service *from,
+		      const char *region)
+{
+	char dial[MODEL_NAME_MAX + 8];
+
+	snprintf(dial, sizeof(dial), "%s:%u", region, model_dial_pct(from, region));
+	return !model_dials_set(to, dial);
+}
+
+bool model_field_copy(struct model_declared *to, const struct model_declared *from,
 		      const char *name)
 {
+	if (!strncmp(name, DIAL_PREFIX, strlen(DIAL_PREFIX)))
+		return copy_dial(&to->service, &from->service, name + strlen(DIAL_PREFIX));
 	if (to->kind == MODEL_KIND_SERVICE)
 		copy_service_field(&to->service, &from->service, name);
 	else if (to->kind != MODEL_KIND_BACKEND)
@@ -184,6 +211,7 @@ void model_field_copy(struct model_declared *to, const struct model_declared *fr
 		to->backend.is_draining = from->backend.is_draining;
 	else
 		model_setting_copy(&to->backend, &from->backend, name);
+	return true;
 }
 
 void model_diff_begin(struct model_diff *d, const struct model_declared *was,

@@ -2,6 +2,7 @@
 /* edge/model/object.h - any object that an operator can change, as a record and as named fields. Pure.
  *
  * A field is the unit of the history, of an undo and of a merge. A list, such as the ports of a service, is one field.
+ * The dial of each region is a field of its own, "dial.REGION".
  * A NULL object does not exist, and has no fields.
  */
 #ifndef EDGE_MODEL_OBJECT_H
@@ -18,14 +19,18 @@ int model_object_encode(const struct model_declared *d, uint8_t buf[RECORD_VALUE
 struct model_declared *model_object_decode(uint8_t kind, struct model_bytes value,
 					   struct model_declared *room);
 
-#define MODEL_FIELDS_MAX (MODEL_POLICIES_MAX + 3) /* a service has the most */
-struct model_fields {				  /* without those that have their default */
-	struct model_line field[MODEL_FIELDS_MAX];
+/* A service has the most. A dial takes at least four characters. */
+#define MODEL_FIELDS_MAX (MODEL_POLICIES_MAX + 3 + MODEL_DIALS_TEXT_MAX / 4)
+struct model_fields { /* without those that have their default */
+	struct model_named_value {
+		char key[sizeof("dial.") + MODEL_NAME_MAX], value[MODEL_CHECK_TEXT_MAX];
+	} field[MODEL_FIELDS_MAX];
 	size_t count;
 };
 void model_fields_of(const struct model_declared *d, struct model_fields *ret_fields);
 const char *model_field_value(const struct model_fields *f, const char *name); /* "" = default */
-void model_field_copy(struct model_declared *to, const struct model_declared *from,
+/* False: the list of dials has no room for another one. */
+bool model_field_copy(struct model_declared *to, const struct model_declared *from,
 		      const char *name);
 
 /* Walks the fields in which two objects differ. */

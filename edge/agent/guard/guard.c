@@ -20,6 +20,7 @@
 #define REST_MS 15000	      /* after a revert, until the clients and their flows are back */
 #define FAILURE_SHOWN_MS 600000
 #define REVERT_FAILED "the revert failed" /* begins the message in the history */
+#define REPLACED "replaced by change"	  /* likewise */
 
 struct guard {
 	uint32_t id;
@@ -44,9 +45,26 @@ static struct guard *find(const struct agent *a, uint32_t id)
 	return g;
 }
 
-static bool is_alive(const struct route_node *n)
+/* Pings keep the nodes of an unheard region in use for a while, but no verdict passes between them and this node. */
+static const struct agent_region *unheard_region(const struct agent *a, const struct route_node *n)
 {
-	return n && n->state == GOSSIP_ALIVE && !n->is_removed;
+	for (size_t i = 0; n->is_summary && i < a->regions->count; i++)
+		if (a->regions->r[i]->is_unheard && !strcmp(a->regions->r[i]->name, n->node.region))
+			return a->regions->r[i];
+	return NULL;
+}
+
+static bool is_alive(const struct agent *a, const struct route_node *n)
+{
+	return n->state == GOSSIP_ALIVE && !n->is_removed && !unheard_region(a, n);
+}
+
+/* When the node was lost, or 0. A node that this one does not know yet is not lost. */
+static uint64_t lost_ms(const struct agent *a, const struct route_node *n)
+{
+	if (!n || is_alive(a, n))
+		return 0;
+	return unheard_region(a, n) ? unheard_region(a, n)->unheard_ms : n->state_ms;
 }
 
 static struct guard *add(struct agent *a, const struct history_entry *e)
@@ -59,7 +77,7 @@ static struct guard *add(struct agent *a, const struct history_entry *e)
 	g->id = e->head.id;
 	g->began_ms = g->stepped_ms = e->heard_ms;
 	g->is_witness =
-		e->heard_ms && writer && (is_alive(writer) || writer->state_ms > e->heard_ms);
+		e->heard_ms && writer && (is_alive(a, writer) || lost_ms(a, writer) > e->heard_ms);
 	g->step_ms = MAX(STEP_MS, STEP_PER_NODE_MS * a->world->view.node_count);
 	if (watch_has_old_node(a)) /* it does not hurry its reports */
 		g->step_ms = MAX(g->step_ms, agent_report_round_ms(a));
@@ -200,7 +218,10 @@ static bool follow_history(struct agent *a, struct guard *g)
 	else if (history_note_on(h, e, HISTORY_UNDO))
 		end(a, g, GUARD_REVERTED, "an operator has undone it");
 	else if ((note = history_note_on(h, e, HISTORY_KEPT)))
-		end(a, g, strstr(note->message, REVERT_FAILED) ? GUARD_NOT_REVERTED : GUARD_KEPT,
+		end(a, g,
+		    strstr(note->message, REVERT_FAILED) ? GUARD_NOT_REVERTED
+		    : strstr(note->message, REPLACED)	 ? GUARD_REPLACED
+							 : GUARD_KEPT,
 		    note->message);
 	return g->ended_ms;
 }
@@ -259,9 +280,9 @@ static struct takeover_facts count_nodes(const struct agent *a, const struct gua
 	struct gossip_member m;
 
 	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
-		f.lost += route_node_votes(n) && !route_node_is_up(n) &&
-			  (!g->is_witness || n->state_ms >= g->began_ms);
-		if (!is_alive(n))
+		f.lost += route_node_votes(n) && (!route_node_is_up(n) || unheard_region(a, n)) &&
+			  (!g->is_witness || lost_ms(a, n) >= g->began_ms);
+		if (!is_alive(a, n))
 			continue;
 		f.heard += route_node_votes(n);
 		f.rank += node_id_cmp(&n->id, &a->self) < 0 && !watch_is_old(n) &&
@@ -273,9 +294,17 @@ static struct takeover_facts count_nodes(const struct agent *a, const struct gua
 
 static void keep(struct agent *a, struct guard *g)
 {
+	const struct history *h = &a->ops->history;
+	const struct history_entry *later = history_overwritten_by(h, history_find(h, g->id));
 	char reason[HISTORY_MESSAGE_MAX];
 	size_t judged = 0, quiet = 0;
 
+	if (later) {
+		snprintf(reason, sizeof(reason), "some or all of its values were " REPLACED " %08x",
+			 later->head.id);
+		conclude(a, g, GUARD_REPLACED, reason);
+		return;
+	}
 	for (const struct watch *w = g->watches; w; w = w->next) {
 		judged += verdict_guard_has_traffic(&w->whole);
 		quiet += !verdict_guard_has_traffic(&w->whole);
@@ -400,8 +429,7 @@ static void stand_by(struct agent *a, struct guard *g)
 	struct takeover_facts f = count_nodes(a, g);
 	char why[HISTORY_MESSAGE_MAX];
 
-	/* A writer that this node does not know yet is not lost. */
-	g->writer_lost_ms = !writer || is_alive(writer) ? 0 : g->writer_lost_ms ?: writer->state_ms;
+	g->writer_lost_ms = lost_ms(a, writer) ? g->writer_lost_ms ?: lost_ms(a, writer) : 0;
 	f.writer_lost_ms = g->writer_lost_ms;
 	f.is_writer = !node_id_cmp(&e->writer, &a->self);
 	f.is_behind |= a->backends->is_recalling;
@@ -502,7 +530,7 @@ uint32_t agent_guard_of_command(struct agent *a, uint32_t command_hash)
 			continue;
 		const struct history_entry *e = history_find(h, g->id);
 
-		if (is_same_command(a, e, command_hash) && !history_is_overwritten(h, e))
+		if (is_same_command(a, e, command_hash) && !history_overwritten_by(h, e))
 			return g->id;
 	}
 	return 0;

@@ -13,7 +13,14 @@ struct agent_guards {
 	char answer[HISTORY_MESSAGE_MAX]; /* to the last request */
 };
 
-enum guard_phase { GUARD_WATCHING, GUARD_KEPT, GUARD_UNJUDGED, GUARD_REVERTED, GUARD_NOT_REVERTED };
+enum guard_phase {
+	GUARD_WATCHING,
+	GUARD_KEPT,
+	GUARD_UNJUDGED,
+	GUARD_REVERTED,
+	GUARD_NOT_REVERTED,
+	GUARD_REPLACED
+};
 struct guard_progress {
 	enum guard_phase phase;
 	uint64_t elapsed_ms, duration_ms;

@@ -141,6 +141,26 @@ struct agent_change_one *agent_change_find(const struct agent_changes *c, uint8_
 	return at < c->count && !compare_key(c->by_key[at], kind, key) ? c->by_key[at] : NULL;
 }
 
+const struct route_node *agent_changes_remote(const struct agent_changes *c)
+{
+	const struct history *h = &c->agent->ops->history;
+	const struct history_entry *e = c->type == HISTORY_UNDO ? history_find(h, c->refers) : NULL;
+
+	e = e ? history_backends_of(h, e) : NULL;
+	return e ? agent_world_node(c->agent->world, &e->writer) : NULL;
+}
+
+struct agent_change_one *agent_change_find_backend(const struct agent_changes *c,
+						   const struct route_node *owner, const char *key)
+{
+	struct agent_change_one *one;
+
+	if (!node_id_cmp(&owner->id, &c->agent->self))
+		return agent_change_find(c, MODEL_KIND_BACKEND, key);
+	one = agent_change_find(c, AGENT_KIND_REMOTE_BACKEND, key);
+	return one && !node_id_cmp(&owner->id, &agent_changes_remote(c)->id) ? one : NULL;
+}
+
 const struct model_service *agent_service_after(const struct agent_changes *c, const char *name)
 {
 	const struct agent_change_one *one = agent_change_find(c, MODEL_KIND_SERVICE, name);

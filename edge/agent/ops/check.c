@@ -109,7 +109,7 @@ int agent_changes_check(struct agent_changes *c)
 	agent_check_services(c);
 	agent_check_backends(c);
 	for (const struct agent_change_one *one = c->one; one < c->one + c->count; one++) {
-		if (!one->is)
+		if (!one->is || one->kind == AGENT_KIND_REMOTE_BACKEND)
 			continue;
 		if (one->kind == MODEL_KIND_FILTER || one->kind == MODEL_KIND_LEASE)
 			check_filter(c, one);
@@ -123,6 +123,8 @@ int agent_changes_check(struct agent_changes *c)
 	check_limits(c);
 	if (!c->fault_count && !c->request->is_automatic)
 		agent_check_outages(c);
+	if (!c->fault_count && !c->request->is_automatic)
+		agent_check_moves(c);
 	return c->fault.code;
 }
 
@@ -140,6 +142,14 @@ static void refuse_replacement(struct agent_changes *c, const struct agent_chang
 }
 
 /* `apply` shows its warnings before it asks, and a file may describe regions that have not joined yet. A command is refused instead. */
+static bool is_refused(const struct agent_changes *c, int warning)
+{
+	if (c->type == HISTORY_UNDO)
+		return warning == -EXDEV && !c->request->is_forced;
+	return c->type == HISTORY_COMMAND && warning && warning != -EEXIST &&
+	       !(warning == -EXDEV && c->request->may_move_ports);
+}
+
 int agent_command_check(struct agent_changes *c)
 {
 	for (size_t i = 0; i < c->count && c->request->is_if_needed; i++)
@@ -147,11 +157,10 @@ int agent_command_check(struct agent_changes *c)
 			refuse_replacement(c, &c->one[i]);
 	if (c->fault_count || agent_changes_check(c))
 		return c->fault.code;
-	for (size_t i = 0; i < c->count && c->type == HISTORY_COMMAND; i++) {
+	for (size_t i = 0; i < c->count; i++) {
 		const struct err *w = &c->one[i].warning;
 
-		if (w->code && w->code != -EEXIST &&
-		    !(w->code == -EXDEV && c->request->may_move_ports))
+		if (is_refused(c, w->code))
 			agent_changes_fault(c, c->one[i].want, w->code, "%s", w->text);
 	}
 	if (c->outage.code && c->request->on_outage == AGENT_OUTAGE_REFUSE)

@@ -235,8 +235,22 @@ static int check_backend(const struct agent_changes *c, struct claims *claims,
 	if (!was.backend && is.service)
 		(void)agent_relay_port_check(a, is, &one->warning);
 	else if (was.service && is.service)
-		(void)agent_ports_check(a->cfg.self.name, was, is, &one->warning);
+		(void)agent_move_check(c, agent_world_node(a->world, &a->self), was, is,
+				       &one->warning);
 	return 0;
+}
+
+/* Only its own node knows whether the address, the process and the program of a backend are there. */
+static int check_remote(const struct agent_changes *c, struct agent_change_one *one, struct err *e)
+{
+	const struct model_backend *b = &one->is->backend;
+	struct agent_binding is = {b, agent_service_after(c, b->service)};
+	struct agent_binding was = {one->was ? &one->was->backend : NULL,
+				    agent_service_find(c->agent, b->service)};
+
+	if (was.backend && was.service && is.service)
+		(void)agent_move_check(c, agent_changes_remote(c), was, is, &one->warning);
+	return !c->is_former_state && breaks(c->agent, check_fit, was, is, e) ? e->code : 0;
 }
 
 /* Checks the backends that stay, against the new VIPs and ports of their services. */
@@ -275,8 +289,9 @@ void agent_check_backends(struct agent_changes *c)
 
 	for (struct agent_change_one *one = c->one; one < c->one + c->count; one++) {
 		has_dependants |= one->is_rebound;
-		if (one->kind == MODEL_KIND_BACKEND && one->is &&
-		    check_backend(c, &claims, one, &e))
+		if (one->is &&
+		    ((one->kind == MODEL_KIND_BACKEND && check_backend(c, &claims, one, &e)) ||
+		     (one->kind == AGENT_KIND_REMOTE_BACKEND && check_remote(c, one, &e))))
 			agent_changes_fault(c, one->want, e.code, "%s", e.text);
 	}
 	free(claims.claim);

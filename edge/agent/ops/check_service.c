@@ -267,11 +267,11 @@ static void find_move(const struct agent_changes *c, struct agent_change_one *on
 		const struct model_backend model = route_backend_model(b);
 		const struct route_node *n = &w->node[b->node_idx];
 
-		if (node_id_cmp(&n->id, &c->agent->self) ||
-		    !agent_change_find(c, MODEL_KIND_BACKEND, route_backend_key(b, key)))
-			(void)agent_ports_check(
-				n->node.name, (struct agent_binding){&model, &one->was->service},
-				(struct agent_binding){&model, &one->is->service}, &one->warning);
+		if (agent_change_find_backend(c, n, route_backend_key(b, key)))
+			continue;
+		(void)agent_move_check(c, n, (struct agent_binding){&model, &one->was->service},
+				       (struct agent_binding){&model, &one->is->service},
+				       &one->warning);
 		if (!n->is_summary && node_id_cmp(&n->id, &c->agent->self) &&
 		    !model.container.engine && model_backend_fits(&model, &one->is->service, &e) &&
 		    !model_backend_fits(&model, &one->was->service, NULL))
@@ -306,12 +306,12 @@ void agent_check_services(struct agent_changes *c)
 			continue;
 		}
 		one->is_rebound = is_rebound(one);
-		if (check_dials(c->agent, &one->is->service, &one->warning))
-			continue;
 		if (one->is_rebound)
 			find_move(c, one);
 		else if (!one->was)
 			(void)agent_old_relays_check(c->agent, &one->is->service, &one->warning);
+		if (one->warning.code != -EXDEV || c->request->may_move_ports)
+			(void)check_dials(c->agent, &one->is->service, &one->warning);
 	}
 	free(uses.use);
 }

@@ -145,6 +145,8 @@ enum stage { PUT_SERVICES, PUT_SHARED, DEL_SHARED, BACKENDS, DEL_SERVICES, OPTIO
 
 static enum stage stage_of(const struct agent_change_one *one)
 {
+	if (one->kind == AGENT_KIND_REMOTE_BACKEND)
+		return STAGES; /* its node writes it */
 	if (one->if_failed)
 		return OPTIONAL;
 	if (one->kind == MODEL_KIND_SERVICE)
@@ -351,7 +353,8 @@ static void begin_answer(struct commit *x, const char *text)
 				? agent_service_outside(c->agent, &one->is->service)
 				: NULL;
 
-		if (text && one->warning.code == -EEXIST)
+		if (text &&
+		    (one->warning.code == -EEXIST || (one->warning.code == -EXDEV && c->refers)))
 			agent_answer_add(x->text, "; warning: %s", one->warning.text);
 		if (!vip || (text && one->was))
 			continue;

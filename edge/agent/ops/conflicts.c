@@ -32,7 +32,7 @@ static void add_problem(struct problem_list *l, const struct history_entry *e,
 	const struct history_subject subject = history_subject_of(i);
 	char item[PROBLEM_ITEM_MAX], text[HISTORY_TEXT_MAX];
 
-	snprintf(item, sizeof(item), "%08x %.120s %.24s", i->loser_id, i->key, i->field);
+	snprintf(item, sizeof(item), "%08x %.112s %.36s", i->loser_id, i->key, i->field);
 	for (size_t k = 0; k < l->count; k++)
 		if (l->entry[k].id == PROBLEM_CHANGE_CONFLICT && !strcmp(l->entry[k].item, item))
 			return;
@@ -44,7 +44,7 @@ static void add_problem(struct problem_list *l, const struct history_entry *e,
 		snprintf(text, sizeof(text), "change %08x is not in effect: %s", i->loser_id,
 			 e->message);
 	else if (i->field[0] && !model_field_is_public(i->kind, i->field))
-		snprintf(text, sizeof(text), "the field '%.24s' of change %08x was discarded",
+		snprintf(text, sizeof(text), "the field '%.36s' of change %08x was discarded",
 			 i->field, i->loser_id);
 	else
 		history_item_text(i, text);

@@ -160,20 +160,45 @@ static int put_parts(struct agent *a, const struct history_head *head, const msg
 static enum history_topic topic_of(const struct history *h, const struct history_entry *e)
 {
 	const struct history_entry *earlier = history_find(h, e->refers);
-	enum history_topic topic = HISTORY_BANS;
+	enum history_topic topic = e->message[0] ? HISTORY_MINOR_FILTERS : HISTORY_BANS;
 
 	if (earlier)
 		return earlier->head.topic;
 	for (const struct history_item *i = e->item; i < e->item + e->count; i++) {
 		if (i->kind == MODEL_KIND_SERVICE)
 			return HISTORY_SERVICES;
-		if (i->kind != MODEL_KIND_FILTER && i->kind != MODEL_KIND_LEASE)
+		if (i->kind != MODEL_KIND_FILTER && i->kind != MODEL_KIND_LEASE) {
 			topic = HISTORY_BACKENDS;
-		else if (i->kind == MODEL_KIND_FILTER &&
-			 !history_is_ban(i->is.len ? i->is : i->was))
+			continue;
+		}
+		bool is_one_address = history_is_ban(i->is.len ? i->is : i->was);
+
+		if (i->kind == MODEL_KIND_FILTER && !is_one_address)
 			topic = MIN(topic, HISTORY_FILTERS);
+		else if (i->kind == MODEL_KIND_FILTER || !is_one_address)
+			topic = MIN(topic, HISTORY_MINOR_FILTERS);
 	}
 	return topic;
+}
+
+/* With these two facts, a backend's node can tell whether a change of the service has overlooked the backend. */
+static void note_bindings(const struct agent_changes *c, struct history_entry *e)
+{
+	struct model_declared room;
+	struct record r;
+
+	for (size_t i = 0; i < c->count && (c->type == HISTORY_COMMAND || c->type == HISTORY_UNDO);
+	     i++)
+		e->accepts_moves |=
+			c->one[i].warning.code == -EXDEV || c->one[i].warning.code == -EEXIST;
+	for (struct history_item *i = e->item; i < e->item + e->count; i++)
+		if (i->role == HISTORY_WRITE && i->kind == MODEL_KIND_BACKEND && !i->was.len &&
+		    gossip_core_get_latest(c->agent->core, MODEL_KIND_SERVICE,
+					   history_subject_of(i).service, &r))
+			i->base = history_lineage(
+				model_object_decode(
+					r.kind, (struct model_bytes){r.value, r.value_len}, &room),
+				history_version(r.seq, &r.writer));
 }
 
 int agent_history_write(const struct agent_changes *c, struct history_item *item, size_t count)
@@ -196,7 +221,6 @@ int agent_history_write(const struct agent_changes *c, struct history_item *item
 	if (!count && !c->refers)
 		return 0;
 	e.left_out = (uint32_t)(count - e.count);
-	e.head.topic = topic_of(h, &e);
 	e.head.order = MIN(MAX(h->last_order + 1, e.unix_ms), RECORD_SEQ_MAX);
 	while (!e.head.id || history_has_id(h, e.head.id))
 		e.head.id = randombytes_random();
@@ -204,6 +228,8 @@ int agent_history_write(const struct agent_changes *c, struct history_item *item
 	memcpy(e.node, a->cfg.self.name, sizeof(e.node));
 	memcpy(e.author, q->author, sizeof(e.author));
 	memcpy(e.message, q->message, sizeof(e.message));
+	e.head.topic = topic_of(h, &e);
+	note_bindings(c, &e);
 	err = history_entry_encode(&e, &body);
 	if (!err && !(e.left_out && e.guard_s))
 		err = put_parts(a, &e.head, &body);

@@ -9,7 +9,7 @@
 
 struct loss {
 	struct history_item conflict;
-	const char *message;
+	struct err why;			 /* optional */
 	uint8_t value[RECORD_VALUE_MAX]; /* for a missed order; a command gives only one */
 };
 
@@ -79,7 +79,7 @@ static bool find_unstored(const struct agent *a, const struct history_entry *e,
 		return false;
 	loss->conflict.field = i->is.len ? d.name : "";
 	loss->conflict.was = i->is;
-	loss->message = "its node stopped before it had stored the change";
+	err_set(&loss->why, -EIO, "its node stopped before it had stored the change");
 	return true;
 }
 
@@ -148,6 +148,73 @@ static bool is_missed_removal(const struct agent *a, const struct history_item *
 	       current->first_id == (removed->first_id ?: removed->id);
 }
 
+/* ---- backends that a change of their service has overlooked */
+
+/* Problems are public, and the cause of a misfit may name the target of a relay. */
+static bool upsets(const struct agent *a, const struct own_backend *o, struct model_bytes was,
+		   const struct model_service *is, struct err *e)
+{
+	const struct model_backend *b = &o->model;
+	struct model_service s;
+
+	if (model_service_decode(was.data, was.len, &s))
+		return false;
+	if (model_backend_fits(b, is, NULL) && !model_backend_fits(b, &s, NULL))
+		return err_set(e, -EINVAL, "backend %s/%s no longer fits the service",
+			       a->cfg.self.name, o->key);
+	return agent_ports_check(a->cfg.self.name, (struct agent_binding){b, &s},
+				 (struct agent_binding){b, is}, e);
+}
+
+static bool is_accepted(const struct history *h, const struct history_item *service,
+			const struct history_entry *since)
+{
+	const struct history_entry *e = NULL;
+
+	while (history_write_before(h, &e, service, NULL, NULL) &&
+	       e->head.order >= since->head.order)
+		if (e->accepts_moves)
+			return true;
+	return false;
+}
+
+static bool rebinds(const struct history_item *i)
+{
+	return i->kind == MODEL_KIND_SERVICE && i->was.len && i->is.len &&
+	       (history_item_sets(i, "port") || history_item_sets(i, "vip"));
+}
+
+/* The loser is the command that has added the backend for the former service. */
+static bool find_overlooked(const struct agent *a, const struct history_entry *e,
+			    const struct history_item *i, struct loss *loss)
+{
+	const struct model_service *now = agent_service_find(a, i->key);
+	const struct history *h = &a->ops->history;
+	const struct history_entry *origin;
+	const struct own_backend *o;
+	struct model_service is;
+
+	if (!now || e->heard_ms + RETURNED_MS < agent_now_ms(a) || e->accepts_moves ||
+	    !rebinds(i) || (e->type <= HISTORY_UNDO && !node_id_cmp(&e->writer, &a->self)) ||
+	    history_awaited(h, e) || model_service_decode(i->is.data, i->is.len, &is))
+		return false;
+	TAILQ_FOREACH(o, &a->backends->own, link)
+	{
+		if (strcmp(o->model.service, i->key) != 0 || !upsets(a, o, i->was, &is, NULL))
+			continue;
+		origin = history_backend_origin(h, &a->self, o->key, &loss->conflict.was);
+		if (!origin || !upsets(a, o, loss->conflict.was, now, &loss->why) ||
+		    is_accepted(h, i, origin))
+			continue;
+		loss->conflict.field =
+			model_service_has_family(now, ip_is_v4(&o->model.addr) ? 4 : 6) ? "port"
+											: "vip";
+		loss->conflict.loser_id = origin->head.id;
+		return true;
+	}
+	return false;
+}
+
 /* ---- the search */
 
 static bool find_loss(const struct agent *a, const struct history_entry *e,
@@ -161,6 +228,8 @@ static bool find_loss(const struct agent *a, const struct history_entry *e,
 	switch (i->kind) {
 	case MODEL_KIND_BACKEND:
 		return find_unstored(a, e, i, loss);
+	case MODEL_KIND_SERVICE:
+		return e->is_trusted && find_overlooked(a, e, i, loss);
 	case MODEL_KIND_WEIGHT:
 		return e->is_trusted && find_missed_order(a, i, loss);
 	case MODEL_KIND_LEASE:
@@ -174,7 +243,9 @@ static bool is_reported(const struct history *h, const struct history_item *conf
 {
 	HISTORY_EACH (e, h)
 		if (e->has_conflicts && e->refers == conflict->loser_id &&
-		    e->item->kind == conflict->kind)
+		    e->item->kind == conflict->kind &&
+		    (conflict->kind != MODEL_KIND_SERVICE ||
+		     history_is_same_object(e->item, conflict)))
 			return true;
 	return false;
 }
@@ -185,7 +256,7 @@ void agent_losses_note(struct agent *a, const struct history_entry *e)
 
 	for (const struct history_item *i = e->item; i < e->item + e->count; i++)
 		if (i->kind == MODEL_KIND_WEIGHT || (i->kind == MODEL_KIND_LEASE && i->was.len) ||
-		    (is_own && (!i->is.len || e->head.id != a->ops->written_id)))
+		    rebinds(i) || (is_own && (!i->is.len || e->head.id != a->ops->written_id)))
 			a->ops->losses_until_ms = agent_now_ms(a) + RETURNED_MS;
 }
 
@@ -202,16 +273,20 @@ void agent_losses_tick(struct agent *a)
 	h = agent_change_log(a);
 	for (const struct history_entry *e = history_next(h, NULL); e && !c.note_count;
 	     e = history_next(h, e)) {
-		c.refers = e->head.id;
-		loss.message = "";
-		for (const struct history_item *i = e->item; i < e->item + e->count; i++)
-			if (i->role == HISTORY_WRITE && find_loss(a, e, i, &loss) &&
-			    !is_reported(h, &loss.conflict))
-				agent_change_note(&c, &loss.conflict);
+		for (const struct history_item *i = e->item; i < e->item + e->count; i++) {
+			loss.why.text[0] = 0;
+			if (i->role != HISTORY_WRITE || !find_loss(a, e, i, &loss) ||
+			    is_reported(h, &loss.conflict))
+				continue;
+			agent_change_note(&c, &loss.conflict);
+			c.refers = loss.conflict.loser_id;
+			snprintf(q.message, sizeof(q.message), "%s", loss.why.text);
+			if (i->kind == MODEL_KIND_SERVICE)
+				break; /* each has its own loser and message */
+		}
 	}
 	if (!c.note_count)
 		return;
-	snprintf(q.message, sizeof(q.message), "%s", loss.message);
 	if (!agent_commit(&c, "")) /* or the next tick tries again */
 		a->ops->losses_until_ms = agent_now_ms(a) + RETURNED_MS;
 }

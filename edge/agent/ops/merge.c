@@ -25,7 +25,7 @@ static const struct agent_request by_edged = {.author = "edged", .is_root = true
 static bool is_valid(const struct model_declared *service, void *arg)
 {
 	struct search *s = arg;
-	struct agent_changes c = {.agent = s->agent, .request = &by_edged};
+	struct agent_changes c = {.agent = s->agent, .request = &by_edged, .type = HISTORY_MERGE};
 	int err;
 
 	if (agent_is_invalid(s->agent, AGENT_ROUTES)) {

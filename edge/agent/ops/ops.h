@@ -8,6 +8,8 @@
 #include "edge/agent/regions/regions.h"
 
 #define AGENT_ANSWER_MAX (2 * AGENT_TEXT_MAX)
+/* In the set of an undo, a backend that another node will restore. It is checked, but not written. No record has this kind. */
+#define AGENT_KIND_REMOTE_BACKEND 255
 TAILQ_HEAD(agent_ops, agent_op);
 
 #define KEPT_WEIGHTS_MAX 64
@@ -75,6 +77,10 @@ __attribute__((format(printf, 4, 5))) void agent_changes_fault(struct agent_chan
 bool agent_changes_index(struct agent_changes *c); /* the next two need it; false: no memory */
 struct agent_change_one *agent_change_find(const struct agent_changes *c, uint8_t kind,
 					   const char *key);
+/* The node whose backends an undo restores, or NULL. This takes O(entries). */
+const struct route_node *agent_changes_remote(const struct agent_changes *c);
+struct agent_change_one *agent_change_find_backend(const struct agent_changes *c,
+						   const struct route_node *owner, const char *key);
 const struct model_service *agent_service_after(const struct agent_changes *c, const char *name);
 
 /* ---- check.c. Both return the code of the first fault. The second also refuses most warnings. */
@@ -136,6 +142,11 @@ struct agent_binding {
 /* -EXDEV: the change moves a port of this backend of `node`, or adds a mapping that the backend ignores. */
 int agent_ports_check(const char *node, struct agent_binding was, struct agent_binding is,
 		      struct err *e);
+/* The same for a change set. An undo or a merge may give a backend the ports that it was added with. */
+int agent_move_check(const struct agent_changes *c, const struct route_node *owner,
+		     struct agent_binding was, struct agent_binding is, struct err *e);
+/* Refuses the moves that these checks have found in protected services. */
+void agent_check_moves(struct agent_changes *c);
 /* -EADDRINUSE if a single port of a direct backend belongs to another service's relay, which would drop its clients. */
 int agent_relay_port_check(const struct agent *a, struct agent_binding is, struct err *e);
 /* Backends outlive their service. -EEXIST, with a warning, if this new service would publish the target of one on any node. */

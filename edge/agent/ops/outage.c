@@ -37,6 +37,8 @@ struct state {				 /* has only the affected services and their backends */
 	struct route_backend *backend;
 	struct route_sources sources;
 	struct route_announcers bgp;
+	/* A merge may run before the other side's nodes and backends are heard of, so it assumes that they work. */
+	bool is_merge;
 	bool has_bans; /* sorting them is slow, so they are left out unless a filter changes */
 };
 
@@ -75,7 +77,7 @@ static bool is_tuning(const struct agent_change_one *one)
 {
 	struct model_diff d;
 
-	if (one->kind == MODEL_KIND_BACKEND) {
+	if (one->was->kind == MODEL_KIND_BACKEND) {
 		const struct model_backend *was = &one->was->backend, *is = &one->is->backend;
 
 		return was->is_draining >= is->is_draining && was->ports.lo == is->ports.lo &&
@@ -98,7 +100,8 @@ static bool may_harm(const struct agent_changes *c, const struct agent_change_on
 			     name); /* or a node's or region's */
 		return is;
 	}
-	if (one->kind == MODEL_KIND_SERVICE || one->kind == MODEL_KIND_BACKEND)
+	if (one->kind == MODEL_KIND_SERVICE || one->kind == MODEL_KIND_BACKEND ||
+	    one->kind == AGENT_KIND_REMOTE_BACKEND)
 		return was && !(is && is_tuning(one)) && sscanf(one->key, "%31[^/]", name) == 1;
 	if (!is_filter(was, DP_FILTER_ALLOW) && !is_filter(is, DP_FILTER_DENY))
 		return false;
@@ -140,9 +143,9 @@ static void add_backend(struct state *x, struct route_backend b)
 	const struct route_node *n = &x->node[b.node_idx];
 	char key[MODEL_KEY_MAX], order[AGENT_ORDER_KEY_MAX];
 	const struct agent_change_one *one =
-		agent_change_find(x->set, MODEL_KIND_BACKEND, route_backend_key(&b, key));
+		agent_change_find_backend(x->set, n, route_backend_key(&b, key));
 
-	if (one && !node_id_cmp(&n->id, &x->view.self)) {
+	if (one) {
 		if (!one->is)
 			return;
 		b.backend = model_brief_of(&one->is->backend);
@@ -159,7 +162,8 @@ static void add_objects(struct state *x, struct subject *subject)
 {
 	const struct agent_changes *c = x->set;
 	const struct world *w = c->agent->world;
-	size_t self = (size_t)(agent_world_node(w, &w->view.self) - w->node);
+	size_t owner =
+		(size_t)((agent_changes_remote(c) ?: agent_world_node(w, &w->view.self)) - w->node);
 	const struct route_backend *b;
 	struct route_walk walk;
 
@@ -182,9 +186,9 @@ static void add_objects(struct state *x, struct subject *subject)
 	for (const struct agent_change_one *one = c->one; one < c->one + c->count; one++) {
 		if (is_filter(one->is, DP_FILTER_ALLOW) || is_filter(one->is, DP_FILTER_DENY))
 			x->sources.source[x->sources.count++].filter = &one->is->filter;
-		if (one->kind == MODEL_KIND_BACKEND && one->is && !one->was)
-			add_backend(x, (struct route_backend){
-					       self, .backend = model_brief_of(&one->is->backend)});
+		if (one->is && one->is->kind == MODEL_KIND_BACKEND && !one->was)
+			add_backend(x, (struct route_backend){owner, .backend = model_brief_of(
+									     &one->is->backend)});
 	}
 	route_sources_index(&x->sources);
 }
@@ -194,7 +198,8 @@ static void add_objects(struct state *x, struct subject *subject)
 static bool offers(const struct state *x, const struct route_node *n, const struct model_service *s,
 		   const struct ip_addr *vip)
 {
-	if (!n->node.is_edge || !n->node.has_forwarder || !route_node_is_up(n))
+	if (!n->node.is_edge ||
+	    !(x->is_merge ? route_node_counts(n) : n->node.has_forwarder && route_node_is_up(n)))
 		return false;
 	if (model_is_placeholder(vip)) { /* no drain withdraws a shared address */
 		for (const struct model_port *p = s->port; p < s->port + s->port_count; p++)
@@ -256,6 +261,7 @@ static void measure_plan(const struct state *x, struct route_plan *p, struct sub
 			*counter_of(x, e, &air->ports) +=
 				model_service_count_ports(s, 0, e->served);
 		}
+		air->ports.good += x->is_merge;
 	}
 }
 
@@ -263,7 +269,8 @@ static int measure(const struct agent_changes *c, bool is_after, struct subject 
 {
 	const struct agent *a = c->agent;
 	const struct agent_changes none = {c->agent, .one = c->one};
-	struct state x = {is_after ? c : &none, a->world->view, .bgp = agent_announcers(a)};
+	struct state x = {is_after ? c : &none, a->world->view, .bgp = agent_announcers(a),
+			  .is_merge = c->type == HISTORY_MERGE};
 	struct route_plan *plan = NULL;
 	int err = -ENOMEM;
 
@@ -302,14 +309,24 @@ static bool is_lost(struct tally was, struct tally is)
 	return is.good < was.good && (!is.good || is.bad > was.bad);
 }
 
-static int find_loss(const struct model_service *s, const struct subject *x, bool is_v6,
-		     struct err *e)
+static bool keeps_a_port(const struct model_service *s, const struct model_service *after)
+{
+	for (const struct model_port *p = s->port; p < s->port + s->port_count; p++)
+		if (model_service_count_ports(after, p->l4_proto, p->ports))
+			return true;
+	return false;
+}
+
+static int find_loss(const struct model_service *s, const struct model_service *after,
+		     const struct subject *x, bool is_v6, struct err *e)
 {
 	const struct air *was = &x->air[0][is_v6], *is = &x->air[1][is_v6];
 	char ip[IP_TEXT_MAX], name[MODEL_NAME_MAX + 8];
 
 	if (!was->ports.good)
 		return 0;
+	if (!keeps_a_port(s, after))
+		return err_set(e, -ENETDOWN, "none of the ports of %s will be left", s->name);
 	snprintf(name, sizeof(name), "%s (IPv%d)", s->name, is_v6 ? 6 : 4);
 	if (!is->vips.good && !is->vips.bad)
 		return err_set(e, -ENETDOWN, "no VIP will be left for %s", name);
@@ -341,7 +358,7 @@ static void judge(struct agent_changes *c, const struct model_service *s, const 
 			"service %s has %zu backend%s; removing it stops its traffic on all nodes",
 			s->name, x->backend_count, x->backend_count == 1 ? "" : "s");
 	for (int v6 = 0; v6 < 2 && !is_outage; v6++)
-		is_outage = find_loss(s, x, v6, e) && x->air[0][v6].vips.good &&
+		is_outage = find_loss(s, after, x, v6, e) && x->air[0][v6].vips.good &&
 			    x->air[0][v6].has_clients;
 	if (is_outage && is_protected)
 		agent_changes_fault(c, SIZE_MAX, -EPERM,

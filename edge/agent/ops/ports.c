@@ -99,6 +99,44 @@ int agent_ports_check(const char *node, struct agent_binding was, struct agent_b
 		       remedy(is.backend));
 }
 
+int agent_move_check(const struct agent_changes *c, const struct route_node *owner,
+		     struct agent_binding was, struct agent_binding is, struct err *e)
+{
+	struct model_declared first;
+	struct model_bytes value;
+	char key[MODEL_KEY_MAX];
+	struct err move;
+
+	/* The history does not tell whether a container has started since the change. */
+	if (!agent_ports_check(owner->node.name, was, is, &move) ||
+	    (c->is_former_state && !is.backend->container.engine))
+		return 0;
+	if (c->type > HISTORY_FILES && !model_backend_key(is.backend, key) &&
+	    history_backend_origin(&c->agent->ops->history, &owner->id, key, &value) &&
+	    model_object_decode(MODEL_KIND_SERVICE, value, &first) &&
+	    !agent_ports_check("", (struct agent_binding){is.backend, &first.service}, is, NULL))
+		return 0;
+	*e = move;
+	return e->code;
+}
+
+/* services.d is always forced, because its backends must be removable. A file can also remove the backend and add it again. */
+void agent_check_moves(struct agent_changes *c)
+{
+	char name[MODEL_NAME_MAX];
+
+	if (c->type == HISTORY_REVERT || (c->request->is_forced && c->type != HISTORY_FILES))
+		return;
+	for (const struct agent_change_one *one = c->one; one < c->one + c->count; one++)
+		if (one->warning.code == -EXDEV && sscanf(one->key, "%31[^/]", name) == 1 &&
+		    (agent_service_find(c->agent, name)->policy.is_protected ||
+		     agent_service_after(c, name)->policy.is_protected))
+			agent_changes_fault(c, one->want, -EPERM,
+					    "protect=on refuses this change%s: %s",
+					    c->type == HISTORY_FILES ? "" : " without --force",
+					    one->warning.text);
+}
+
 static bool receives_on(const struct model_ports *l, uint8_t l4_proto, uint16_t port)
 {
 	for (const struct model_port *p = l->port; p < l->port + l->count; p++)

@@ -2,8 +2,9 @@
 /* Builds the change set that reverts an entry of the history.
  *
  * Only a backend's node writes its record. An undo on another node therefore reverts the shared objects, and the backend's node
- * adds a sequel when it sees that undo. */
+ * adds a sequel when it sees that undo. The undo checks both parts together. */
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "edge/agent/ops/ops.h"
@@ -25,18 +26,18 @@ struct states {
 	struct model_declared room[3];
 };
 
-static void refuse(struct undo *u, const struct history_item *i, const char *field,
-		   const char *what)
+/* `later` may be NULL, if the caller does not know the entry that is in the way. */
+static void refuse(struct undo *u, const struct history_item *i, const struct history_entry *later,
+		   const char *field, const char *what)
 {
-	const struct history_entry *later = NULL;
 	char advice[48] = "";
 
-	if (history_last_write(u->history, i, field, &u->entry->writer, &later) &&
+	if ((later || history_last_write(u->history, i, field, &u->entry->writer, &later)) &&
 	    later->head.order > u->entry->head.order)
 		snprintf(advice, sizeof(advice), "; see change %08x", later->head.id);
 	if (u->skips_conflicts && advice[0] && later->type == HISTORY_REVERT)
 		return; /* another guard has already taken the value back */
-	err_set(&u->conflict, -EBUSY, "a later change conflicts: %.70s %s%s",
+	err_set(&u->conflict, -EBUSY, "a later or concurrent change conflicts: %.70s %s%s",
 		history_subject_of(i).name, what, advice);
 	if (!u->skips_conflicts)
 		agent_changes_fault(&u->set, SIZE_MAX, -EBUSY, "%s", u->conflict.text);
@@ -47,8 +48,25 @@ static void refuse_field(struct undo *u, const struct history_item *i, const cha
 {
 	char what[96];
 
-	snprintf(what, sizeof(what), "now has %.24s=%.48s", field, history_value_text(value));
-	refuse(u, i, field, what);
+	snprintf(what, sizeof(what), "now has %.36s=%.48s", field, history_value_text(value));
+	refuse(u, i, NULL, field, what);
+}
+
+/* The value is that of the change, but it may be a later command's. A repetition of a harmful command does not save it. */
+static bool is_set_again(struct undo *u, const struct history_item *i, const char *field,
+			 const struct model_declared *now)
+{
+	const struct history_entry *later =
+		history_set_again_by(u->history, u->entry, i, field, now);
+	char what[96];
+
+	if (!later || (u->skips_conflicts && later->command_hash &&
+		       later->command_hash == u->entry->command_hash))
+		return false;
+	snprintf(what, sizeof(what), "was %s again%s%.36s", now ? "set" : "removed",
+		 field ? ", in its field " : "", field ?: "");
+	refuse(u, i, later, field, what);
+	return true;
 }
 
 /* The former value may come from a change whose guard had to leave it, because this change had replaced it. */
@@ -62,7 +80,7 @@ static void skip_reverted(const struct undo *u, const struct history_item *like,
 	while ((i = history_write_before(u->history, &e, like, field, &u->entry->writer)) &&
 	       (by = history_undone_by(u->history, e)) && by->type == HISTORY_REVERT &&
 	       by->head.order > u->entry->head.order && model_object_decode(i->kind, i->was, &was))
-		model_field_copy(result, &was, field);
+		(void)model_field_copy(result, &was, field); /* or the former value stays */
 }
 
 /* Turns s->now into the result of the undo. Returns false if the object stays as it is. */
@@ -73,7 +91,7 @@ static bool revert(struct undo *u, const struct history_item *i, struct states *
 	struct model_diff d;
 
 	if (s->was && s->is && !s->now) {
-		refuse(u, i, NULL, "was removed");
+		refuse(u, i, NULL, NULL, "was removed");
 		return false;
 	}
 	if (!s->was || !s->is) {
@@ -82,21 +100,28 @@ static bool revert(struct undo *u, const struct history_item *i, struct states *
 			refuse_field(u, i, d.name, d.is);
 			return false;
 		}
-		is_changed = !s->now != !s->was;
+		is_changed = !s->now != !s->was && !is_set_again(u, i, NULL, s->now);
 		s->now = s->was;
 		return is_changed;
 	}
+	const struct model_declared current = *s->now;
+
 	model_fields_of(s->now, &now);
 	model_diff_begin(&d, s->was, s->is);
 	while (model_diff_next(&d)) {
 		const char *value = model_field_value(&now, d.name);
 
-		if (!strcmp(value, d.is)) {
-			model_field_copy(s->now, s->was, d.name);
+		if (!strcmp(value, d.was))
+			continue;
+		if (strcmp(value, d.is) != 0) {
+			refuse_field(u, i, d.name, value);
+		} else if (is_set_again(u, i, d.name, &current)) {
+			continue;
+		} else if (!model_field_copy(s->now, s->was, d.name)) {
+			refuse(u, i, NULL, NULL, "has no room for another dial");
+		} else {
 			skip_reverted(u, i, d.name, s->now);
 			is_changed = true;
-		} else if (strcmp(value, d.was) != 0) {
-			refuse_field(u, i, d.name, value);
 		}
 	}
 	return is_changed;
@@ -113,15 +138,15 @@ static void undo_weight(struct undo *u, const struct history_item *i, struct sta
 
 	if (strncmp(i->key, AGENT_ORDER_PREFIX, strlen(AGENT_ORDER_PREFIX)) != 0 ||
 	    agent_backend_find(u->set.agent, i->key + strlen(AGENT_ORDER_PREFIX), &n, NULL)) {
-		refuse(u, i, NULL, "has no backend");
+		refuse(u, i, NULL, NULL, "has no backend");
 		return;
 	}
 	b = agent_named_model(u->set.agent, &n);
 	snprintf(text, sizeof(text), "%u", b.weight);
-	if (b.weight == order->weight)
-		agent_change_weight(&u->set, &n, order->seen_weight);
-	else if (b.weight != order->seen_weight)
+	if (b.weight != order->weight && b.weight != order->seen_weight)
 		refuse_field(u, i, "weight", text);
+	else if (b.weight == order->weight && !is_set_again(u, i, "weight", s->is))
+		agent_change_weight(&u->set, &n, order->seen_weight);
 }
 
 /* The slot of an ended lease may be swept or reused, so a restored lease gets a new one. */
@@ -187,6 +212,7 @@ static bool undo_backend(struct undo *u, const struct history_item *i, struct st
 	bool is_foreign = node_id_cmp(&u->entry->writer, &u->set.agent->self);
 	struct model_declared before, *now = is_foreign ? find_foreign(u, i, &s->room[2]) : s->now;
 	const struct model_backend *b;
+	struct agent_change_one *one;
 
 	before = *(now ?: s->was ?: s->is);
 	b = &before.backend;
@@ -201,6 +227,11 @@ static bool undo_backend(struct undo *u, const struct history_item *i, struct st
 		agent_changes_fault(&u->set, SIZE_MAX, -EACCES,
 				    "only root on node %s can restore the proxied backend %s",
 				    u->entry->node, i->key);
+	if (is_foreign && u->set.type == HISTORY_UNDO && agent_changes_remote(&u->set)) {
+		one = agent_change(&u->set, AGENT_KIND_REMOTE_BACKEND, i->key, s->now);
+		if (now && !u->set.fault_count && (one->was = malloc(sizeof(before))))
+			*one->was = before;
+	}
 	return !is_foreign;
 }
 
@@ -301,7 +332,7 @@ static const struct history_entry *choose(const struct history *h, uint32_t id, 
 {
 	const struct history_entry *e = id ? history_find(h, id) : history_next(h, NULL);
 
-	while (!id && e && (e->type > HISTORY_FILES || history_undone_by(h, e)))
+	while (!id && e && (e->type != HISTORY_COMMAND || history_undone_by(h, e)))
 		e = history_next(h, e);
 	if (!e && id)
 		err_set(err, -ENOENT, "there is no change %08x; see edgectl history", id);

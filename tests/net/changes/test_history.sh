@@ -33,9 +33,13 @@ change() {
 	ID=$(lab_ctl nyc-1 --json "$@" | jq -er .change) && soon lab_ctl ams-1 history --id "$ID" && soon lab_ctl nyc-1 wait --converged
 }
 
+change filter add deny 192.0.2.0/24
+change undo "$ID"
 change service add game --vip $VIP --port udp/7000 --policy pps=150k
 CREATION=$ID
 change backend add "$BACKEND" --weight 70
+ok "a service's history begins with the service" ends 0 "$CREATION *" ams-1 history game
+ok 'a service with a later backend is not undone' ends 1 '*a later change conflicts*' ams-1 undo "$CREATION"
 ok 'control: the application answers without the VIP' soon answers "$(lab_addr4 nyc-1)"
 ok 'the service answers' soon answers $VIP
 BEFORE=$(lab_ctl nyc-1 export)
@@ -45,14 +49,13 @@ LIMIT=$ID
 ok 'another node shows the user, the message and both values' \
 	shows "$LIMIT *operator (uid 0) on nyc-1*message: tuning [?]?2J<b>*pps: 150000 -> 1" ams-1 history game
 ok '... and so do its events' shows "service game pps 150000 -> 1 (change $LIMIT by operator" ams-1 events
-ok '... but not for another service' ends 0 'no changes' ams-1 history other
+ok '... but not for another service' ends 1 '*there is no service other*' ams-1 history other
 change service set game pps=2
 ok 'an undo names the later change that conflicts' ends 1 "*now has pps=2; see change $ID" ams-1 undo "$LIMIT"
-ok 'a service with a later backend is not undone' ends 1 '*a later change conflicts*' ams-1 undo "$CREATION"
 ok 'without an id, the newest change is undone' shows "$ID is undone" ams-1 undo
 ok '... and then the one before it' shows "$LIMIT is undone" ams-1 undo
 ok '... but only once' ends 1 '*already undone*' ams-1 undo "$LIMIT"
-ok 'a mistyped id is refused' ends 1 "*got 'game', expected 8 hex digits*" ams-1 undo game
+ok 'a mistyped id is refused' ends 2 "*got 'game', expected 8 hex digits*" ams-1 undo game
 ok 'the export is as before' soon exports nyc-1 "$BEFORE"
 
 change apply /dev/null --prune --yes
@@ -60,6 +63,15 @@ ok 'an empty file removes everything' exports nyc-1 ''
 ok 'another node undoes that' shows 'added service game*added backend game' ams-1 undo "$ID"
 ok '... with the backend' soon exports nyc-1 "$BEFORE"
 ok '... which serves again' soon answers $VIP
+
+lab_in nyc-1 ip addr add 10.99.0.9/32 dev lo
+change backend add game 10.99.0.9:7000
+change apply - --prune --yes <<<"${BEFORE/150000/160000}"
+lab_in nyc-1 ip addr del 10.99.0.9/32 dev lo
+ok 'an undo that only the node of the backend can refuse fails' ends 1 '*taken back*were not restored*' ams-1 undo "$ID"
+ok '... and leaves no other change' shows 'pps = 160000' ams-1 export
+ok '... and no conflict' soon reports_no_problem ams-1 'test("changes conflict")'
+change service set game pps=150k
 
 change service rm game
 ok 'an export keeps the backend of a removed service as a comment' shows '# ?backend game' nyc-1 export

@@ -132,6 +132,49 @@ static void note_command(const struct cells *before, const struct cells *after)
 			add_cell(&unsettled, *c, c->field, "");
 }
 
+/* ---- who has set a field, for runs in which each command sees all earlier ones */
+
+static struct {
+	struct cells cells;
+	uint32_t id[CELLS_MAX];
+} setters;
+
+static bool is_set_by(const struct cells *before, const struct cells *after, const struct cell *c)
+{
+	return strcmp(value_in(before, c, c->field), value_in(after, c, c->field)) != 0;
+}
+
+static void note_setter(const struct cells *before, const struct cells *after, uint32_t id)
+{
+	size_t first = setters.cells.count;
+
+	EACH_CELL (c, after)
+		if (is_set_by(before, after, c))
+			add_cell(&setters.cells, *c, c->field, c->value);
+	EACH_CELL (c, before)
+		if (!*value_in(after, c, c->field))
+			add_cell(&setters.cells, *c, c->field, "");
+	while (first < setters.cells.count)
+		setters.id[first++] = id;
+}
+
+/* A later command, still in effect, whose value the undo of command `id` has replaced. Otherwise 0. */
+static uint32_t find_cancelled(const struct history *h, const struct cells *before,
+			       const struct cells *after, uint32_t id)
+{
+	const struct history_entry *undone = history_find(h, id);
+
+	for (size_t i = 0; undone->type == HISTORY_COMMAND && i < setters.cells.count; i++) {
+		const struct history_entry *e = history_find(h, setters.id[i]);
+		const struct cell *c = &setters.cells.cell[i];
+
+		if (e->head.order > undone->head.order && !history_undone_by(h, e) &&
+		    strcmp(c->field, "draining") != 0 && shows(before, c) && !shows(after, c))
+			return e->head.id;
+	}
+	return 0;
+}
+
 static void read_value(struct cell object, uint8_t kind, struct model_bytes value, struct cells *s)
 {
 	struct model_declared d;
@@ -161,7 +204,7 @@ static void settle_reported(const struct problem_list *l, const struct history_e
 	bool is_shown = false;
 	struct cells lost;
 
-	snprintf(item, sizeof(item), "%08x %.120s %.24s", i->loser_id, i->key, i->field);
+	snprintf(item, sizeof(item), "%08x %.112s %.36s", i->loser_id, i->key, i->field);
 	for (size_t k = 0; k < l->count; k++)
 		is_shown |= !strcmp(l->entry[k].item, item);
 	read_value(object, i->kind, i->was, &lost);

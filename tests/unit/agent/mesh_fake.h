@@ -10,6 +10,7 @@
 
 #define FAKE_CONFIGURE(c) ((c)->writers = n->writers, (c)->self.knows_edges = true)
 #include "tests/unit/agent/agent_fake.h"
+#include "gossip/core/membership/member.h"
 #include "gossip/core/records/records.h"
 
 #define NODES 3
@@ -96,6 +97,7 @@ static void mesh_open(uint32_t seed)
 	randombytes_buf_deterministic(random_state, sizeof(random_state),
 				      (uint8_t *)(uint32_t[8]){seed});
 	now_ms = 1000000;
+	answer.is_in = false; /* a failed case may have left one */
 	for (struct node *n = mesh; n <= outsider; n++) {
 		*n = (struct node){.index = (uint8_t)(n - mesh),
 				   .dir = "/dev/shm/test_agent.XXXXXX"};
@@ -150,6 +152,19 @@ static size_t deliver_all(void)
 	EACH_NODE (n)
 		taken += deliver(mesh, n, 100);
 	return taken;
+}
+
+/* The policy protect takes a service for working only if its nodes forward. */
+static inline void start_forwarders(void)
+{
+	EACH_NODE (n) {
+		on(n)->cfg.self.has_forwarder = true;
+		agent_publish_node(n->agent);
+		EACH_NODE (other)
+			member_get(n->core, &other->agent->self)->card.has_forwarder = true;
+	}
+	deliver_all();
+	pass_ms(1000);
 }
 
 static void copy_file(const struct node *n, const char *from, const char *to)

@@ -9,6 +9,8 @@
 	((const char *[]){                                                                         \
 		__VA_ARGS__}[below(sizeof((const char *[]){__VA_ARGS__}) / sizeof(char *))])
 
+static unsigned int series_left; /* a new run sets it to 0 */
+
 static const char *random_name(void)
 {
 	return ONE_OF("dns", "dns", "dns", "web", "web", "ntp");
@@ -25,8 +27,10 @@ static struct model_service random_service(void)
 				 "198.51.100.5", "2001:db8::1", "127.0.0.1");
 	uint8_t proto = below(2) ? IPPROTO_TCP : IPPROTO_UDP;
 	uint16_t port = (uint16_t)(50 + below(4)), last = (uint16_t)(port + below(3));
+	struct model_service s = service(random_name(), vip, proto, port, last);
 
-	return service(random_name(), vip, proto, port, last);
+	s.policy.is_protected = !below(4);
+	return s;
 }
 
 static int edit_service(const void *arg, struct model_service *s, struct err *e)
@@ -50,6 +54,7 @@ static int edit_service(const void *arg, struct model_service *s, struct err *e)
 		return model_policy_set(s,
 					ONE_OF("hash=source", "hash=packet", "hash=5tuple",
 					       "pps=off", "syn_pps=off", "source_pps=off",
+					       "dial=r1:5", "dial=off", "protect=on", "protect=off",
 					       "prefix4=24", "quic=on", "quic=off", "pps=many"),
 					e);
 	}
@@ -196,6 +201,23 @@ static void history_command(struct agent *a)
 		agent_resolve(a, &by_root);
 }
 
+/* Sets or clears one of two things, so that their values return. */
+static void toggle_command(bool is_drain)
+{
+	const struct model_service *s = agent_service_find(current->agent, "dns");
+	struct agent *a = current->agent;
+	struct model_declared room;
+
+	if (is_drain || !s)
+		agent_drain(a, AGENT_DRAIN_NODE, "c",
+			    !agent_object_find(a, MODEL_KIND_OVERRIDE, "node/c", &room), &by_me,
+			    &by_root);
+	else
+		set_policies(a, "dns",
+			     (const char *[]){s->policy.prefix6 ? "prefix6=off" : "prefix6=48"}, 1,
+			     &by_root);
+}
+
 /* The current node answers through by_root. */
 static void random_command(void)
 {
@@ -203,8 +225,19 @@ static void random_command(void)
 		service_command, service_command, service_command, service_command, backend_command,
 		backend_command, weight_command,  weight_command,  filter_command,  drain_command,
 		publish_command, apply_command,	  history_command, history_command};
+	static bool is_drain;
 
-	command[below(sizeof(command) / sizeof(command[0]))](current->agent);
+	/* Now and then, three toggles and an undo follow each other. */
+	if (!series_left && !below(20)) {
+		series_left = 4;
+		is_drain = below(2);
+	}
+	if (!series_left)
+		command[below(sizeof(command) / sizeof(command[0]))](current->agent);
+	else if (--series_left)
+		toggle_command(is_drain);
+	else
+		history_command(current->agent);
 }
 
 #endif

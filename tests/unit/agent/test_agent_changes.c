@@ -4,6 +4,7 @@
 #include "cmd/control/internal.h"
 #include "cmd/files/declared.h"
 #include "cmd/rpc/items.h"
+#include "edge/model/dial.h"
 #include "tests/unit/agent/change_ledger.h"
 #include "tests/unit/agent/random_commands.h"
 
@@ -12,7 +13,7 @@
 
 static struct {
 	uint32_t seed;
-	bool has_failed;
+	bool has_failed, is_sequential;
 	uint64_t noted_order[NODES]; /* of each node's newest entry that watch() has seen */
 } run;
 static struct {
@@ -100,6 +101,11 @@ static void check_export(struct node *n)
 		text);
 	export(outsider, copy);
 	require(!strcmp(text, copy), "an applied export differs:\n%s\n%s", text, copy);
+	for (size_t i = 0; i < d.count; i++)
+		if (d.thing[i].kind == MODEL_KIND_SERVICE)
+			d.thing[i].service.policy.is_protected = false;
+	apply(d.thing, d.count, false);
+	assert_int_equal(await_answer(), 0);
 	apply(NULL, 0, true);
 	assert_int_equal(await_answer(), 0);
 	declared_free(&d);
@@ -132,6 +138,8 @@ static void watch(struct node *n)
 		total.conflicts += e->has_conflicts;
 		if (e->type == HISTORY_SEQUEL)
 			note_sequel(e);
+		require(!run.is_sequential || e->type != HISTORY_SEQUEL || !e->has_conflicts,
+			"an accepted undo stays half done: %s", e->message);
 	}
 	note_conflicts(n->agent);
 }
@@ -157,6 +165,19 @@ static void converge(unsigned int quiet_s)
 	}
 }
 
+static void check_order(const struct history *h, const struct cells *before,
+			const struct cells *after)
+{
+	const struct history_entry *e = history_find(h, receipt.change_id);
+
+	if (e && e->type == HISTORY_COMMAND)
+		note_setter(before, after, e->head.id);
+	else if (e && e->type == HISTORY_UNDO)
+		require(!find_cancelled(h, before, after, e->refers),
+			"an undo cancels the later change %08x",
+			find_cancelled(h, before, after, e->refers));
+}
+
 /* Returns the id of an accepted change, or 0. */
 static uint32_t command(struct node *n)
 {
@@ -179,6 +200,8 @@ static uint32_t command(struct node *n)
 	if (answer.status)
 		require_same(&before, &after, 0, "a refused command has an effect");
 	note_command(&before, &after);
+	if (run.is_sequential)
+		check_order(agent_change_log(n->agent), &before, &after);
 	watch(n);
 	++*(answer.status ? &total.refused : &total.accepted);
 	return answer.status ? 0 : receipt.change_id;
@@ -225,9 +248,14 @@ static void undo(uint32_t id, char exported[NODES][EXPORT_MAX])
 
 	read_state(by, &before);
 	agent_undo(by->agent, id, HISTORY_UNDO, &by_root);
-	require(!await_answer(), "the newest change cannot be undone: %s", answer.text);
+	require(!await_answer() || strstr(answer.text, "protect=on refuses"),
+		"the newest change cannot be undone: %s", answer.text);
 	STORY("%c: %s\n", 'a' + by->index, answer.text);
 	read_state(by, &after);
+	if (answer.status) {
+		require_same(&before, &after, 0, "a refused undo has an effect");
+		return;
+	}
 	note_command(&before, &after);
 	converge(6);
 	EACH_NODE (n) {
@@ -244,6 +272,8 @@ static void sequential_story(void)
 	char exported[NODES][EXPORT_MAX];
 	size_t merges = total.merges;
 
+	run.is_sequential = true;
+	start_forwarders();
 	for (int step = 0; step < 50 && !run.has_failed; step++) {
 		struct node *by = &mesh[below(NODES)];
 		const struct history_entry *e;
@@ -262,7 +292,7 @@ static void sequential_story(void)
 		converge(is_undo ? 6 : 1);
 		if (id)
 			check_export(&mesh[below(NODES)]);
-		if (can_undo && !below(3))
+		if (can_undo && !series_left && !below(3))
 			undo(id, exported);
 		require(total.merges == merges, "sequential changes are merged");
 	}
@@ -296,6 +326,64 @@ static void concurrent_story(void)
 	check_end();
 }
 
+/* Each node sets only the dial of its own region. The value is the serial number of the service that the node has seen. */
+static void set_own_dial(struct node *n, uint8_t pct[NODES])
+{
+	struct model_declared d = {MODEL_KIND_SERVICE,
+				   .service = *agent_service_find(on(n), "dns")};
+	char dial[32];
+
+	pct[n->index] = (uint8_t)(below(4) ? 2 * d.service.policy.hop_pps + below(2) : 100);
+	snprintf(dial, sizeof(dial), "r%u:%u", n->index, pct[n->index]);
+	assert_int_equal(model_dials_set(&d.service, dial), 0);
+	apply(&d, 1, false);
+	assert_int_equal(await_answer(), 0);
+}
+
+static void create_service(struct node *n, uint32_t serial)
+{
+	struct model_service s = service("dns", "198.51.100.1", IPPROTO_UDP, 53, 53);
+
+	s.policy.hop_pps = serial;
+	if (serial > 1) {
+		agent_service_rm(on(n), s.name, &by_root);
+		assert_int_equal(await_answer(), 0);
+	}
+	agent_service_add(on(n), &s, &by_root);
+	assert_int_equal(await_answer(), 0);
+}
+
+/* Separate fields never conflict, and never reach another service of the same name. */
+static void separate_story(void)
+{
+	uint8_t pct[NODES] = {100, 100, 100};
+	const struct model_service *s;
+	struct model_dial d;
+	uint32_t serial = 1;
+
+	create_service(mesh, serial);
+	converge(1);
+	for (int step = 0; step < 12; step++) {
+		struct node *n = &mesh[below(NODES)];
+
+		if (run.seed % 2 && !below(5))
+			create_service(n, ++serial);
+		else if (below(4))
+			set_own_dial(n, pct);
+		else
+			deliver(n, &mesh[below(NODES)], 100);
+		wait_ms(200);
+	}
+	converge(6);
+	s = agent_service_find(on(mesh), "dns");
+	for (const char *at = s->dials; model_dial_next(&at, &d);)
+		require(d.pct / 2 == s->policy.hop_pps, "service %u has a dial of service %u",
+			s->policy.hop_pps, d.pct / 2);
+	for (int i = 0; serial == 1 && i < NODES; i++)
+		require(model_dial_pct(s, (char[]){'r', (char)('0' + i), 0}) == pct[i],
+			"the dial of region %d is lost: %s", i, s->dials);
+}
+
 static uint32_t setting(const char *name, uint32_t otherwise)
 {
 	const char *text = getenv(name);
@@ -313,7 +401,7 @@ static void run_seeds(void (*story)(void))
 		memset(&run, 0, sizeof(run));
 		printf("# SEED=%u\n", run.seed = seed);
 		fflush(stdout);
-		unsettled.count = 0;
+		unsettled.count = setters.cells.count = series_left = 0;
 		mesh_open(seed);
 		converge(1);
 		story();
@@ -338,11 +426,19 @@ static void test_changes_when_concurrent_then_none_is_lost_silently(void **state
 	run_seeds(concurrent_story);
 }
 
+static void test_changes_when_fields_are_separate_then_they_merge_within_a_service(void **state)
+{
+	(void)state;
+	run_seeds(separate_story);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_changes_when_sequential_then_undoable_and_never_merged),
 		cmocka_unit_test(test_changes_when_concurrent_then_none_is_lost_silently),
+		cmocka_unit_test(
+			test_changes_when_fields_are_separate_then_they_merge_within_a_service),
 	};
 
 	return cmocka_run_group_tests(tests, setup_net, NULL);

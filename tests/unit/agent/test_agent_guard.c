@@ -3,6 +3,7 @@
 #include "edge/agent/guard/guard.h"
 #include "gossip/core/membership/member.h"
 #include "tests/unit/agent/mesh_fake.h"
+#include "tests/unit/agent/far_region.h"
 
 #define GUARD_S 10
 #define COMMAND 77
@@ -226,12 +227,78 @@ static void test_guard_when_harmful_changes_follow_each_other_then_reverts_all(v
 	}
 }
 
+static void test_guard_when_its_value_is_replaced_then_it_confirms_nothing(void **state)
+{
+	const struct guard_progress *p = set_limit(5000, GUARD_S);
+	const uint32_t id = receipt.change_id;
+
+	(void)state;
+	set_limit(6000, 0);
+	pass_s(GUARD_S + 2, 0);
+	assert_non_null(strstr(p->reason, "replaced"));
+	assert_int_equal(p->phase, GUARD_REPLACED);
+	assert_int_equal(agent_guard_progress(on(b), id)->phase, p->phase);
+}
+
+static void test_guard_when_its_value_returns_by_an_undo_then_keeps(void **state)
+{
+	const struct guard_progress *p = set_limit(5000, GUARD_S);
+
+	(void)state;
+	set_limit(6000, 0);
+	agent_undo(on(a), 0, HISTORY_UNDO, &by_root);
+	assert_int_equal(await_answer(), 0);
+	pass_s(GUARD_S + 2, 0);
+	assert_int_equal(p->phase, GUARD_KEPT);
+}
+
+static void hear_guarded_entry(const struct node_id *writer, uint32_t id)
+{
+	struct history_entry e = {.head = {.id = id, .order = agent_unix_ms()}, .guard_s = 600};
+	uint8_t value[RECORD_VALUE_MAX];
+	msgpack_sbuffer body = {0};
+
+	assert_int_equal(history_entry_encode(&e, &body), 0);
+	const struct history_part part = {e.head, 0, {(uint8_t *)body.data, body.size}};
+
+	hear(writer, MODEL_KIND_HISTORY, "0123456789abcdef", value,
+	     history_part_encode(&part, value));
+	msgpack_sbuffer_destroy(&body);
+}
+
+/* Pings keep such a region in use, but no edged there can confirm a change. */
+static void test_guard_when_the_writers_region_is_unheard_then_reverts(void **state)
+{
+	const struct far nyc = far_region(1);
+
+	(void)state;
+	a->has_regions = true;
+	freeze_disk(a);
+	crash(a);
+	tell("nyc", &nyc, 1);
+	pass_s(2, 0);
+	on(a);
+	hear_guarded_entry(nyc.id, 7);
+	pass_s(12, 0);
+	assert_int_equal(agent_guard_progress(on(a), 7)->phase, GUARD_WATCHING);
+	a->agent->regions->r[0]->is_unheard = true;
+	a->agent->regions->r[0]->unheard_ms = now_ms;
+	for (int s = 0; s < 12; s++) { /* a whole tick would notice that this mesh has no pings */
+		now_ms += 1000;
+		agent_guards_tick(a->agent, &(struct problem_list){0});
+	}
+	assert_int_equal(agent_guard_progress(a->agent, 7)->phase, GUARD_REVERTED);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, open_with_traffic, close_all)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(test_guard_when_late_harm_lasts_then_reverts_after_its_time),
+		CASE(test_guard_when_its_value_is_replaced_then_it_confirms_nothing),
+		CASE(test_guard_when_its_value_returns_by_an_undo_then_keeps),
+		CASE(test_guard_when_the_writers_region_is_unheard_then_reverts),
 		CASE(test_guard_when_late_harm_ends_then_keeps),
 		CASE(test_guard_when_traffic_stops_after_late_harm_then_ends),
 		CASE(test_guard_when_a_node_reports_no_flows_then_a_removal_is_unjudged),

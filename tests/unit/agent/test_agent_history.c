@@ -53,10 +53,20 @@ static void assert_conflict(const char *part)
 
 static int edit(const void *word, struct model_service *s, struct err *e)
 {
-	if (strcmp(word, "tcp") != 0)
-		return model_policy_set(s, word, e);
-	s->port[0].l4_proto = IPPROTO_TCP;
-	return 0;
+	const char *text = word;
+
+	if (strchr(text, '='))
+		return model_policy_set(s, text, e);
+	if (*text == '+' || *text == '-')
+		s->port_count = *text == '+' ? 2 : 1;
+	if (*text == '+') {
+		uint16_t port = (uint16_t)strtoul(text, NULL, 10);
+
+		s->port[1] = (struct model_port){IPPROTO_UDP, .ports = {port, port}};
+	}
+	if (!strcmp(text, "tcp"))
+		s->port[0].l4_proto = IPPROTO_TCP;
+	return strpbrk(text, ".:") ? ip_parse(text, s->vip) : 0;
 }
 
 /* An older release keeps the revision, and writes no entry. */
@@ -72,21 +82,53 @@ static void edit_as_older_release(struct agent *agent, const char *word)
 	on_answer(0, "", NULL);
 }
 
-/* Each word is one command on the service: a policy, "tcp", "rm", or "old:" and a policy. */
-static void change(struct node *n, const char *words)
+/* One command on the service: a policy, a VIP, "tcp", "+PORT" for a second port, "-" for none, "rm", "add", or "old:" and a policy.
+ * A leading "!" is --force. */
+static void command(struct node *n, const char *word)
 {
-	char word[32];
+	const struct model_service dns = service("dns", "198.51.100.1", IPPROTO_UDP, 53, 53);
+	struct agent_request q = by_root;
 
-	for (int len; sscanf(words, "%31s%n", word, &len) == 1; words += len) {
-		if (!strcmp(word, "rm"))
-			agent_service_rm(on(n), "dns", &by_root);
-		else if (!strncmp(word, "old:", 4))
-			edit_as_older_release(on(n), word + 4);
-		else
-			agent_service_edit(on(n), &(struct agent_service_edit){"dns", edit, word},
-					   &by_root);
+	q.is_forced = q.may_move_ports = *word == '!';
+	word += q.is_forced;
+	if (!strcmp(word, "rm"))
+		agent_service_rm(on(n), "dns", &q);
+	else if (!strcmp(word, "add"))
+		agent_service_add(on(n), &dns, &q);
+	else if (!strncmp(word, "old:", 4))
+		edit_as_older_release(on(n), word + 4);
+	else
+		agent_service_edit(on(n), &(struct agent_service_edit){"dns", edit, word}, &q);
+}
+
+/* Returns the id of the first change. */
+static uint32_t change(struct node *n, const char *words)
+{
+	uint32_t id = 0;
+	char word[64];
+
+	for (int len; sscanf(words, "%63s%n", word, &len) == 1; words += len) {
+		command(n, word);
 		accepted();
+		id = id ?: receipt.change_id;
 	}
+	return id;
+}
+
+static void undo(struct node *n, uint32_t id, int status, const char *part)
+{
+	agent_undo(on(n), id, HISTORY_UNDO, &by_root);
+	expect(status, part);
+}
+
+/* The backend's port 7000 stands for the service's lowest port. */
+static uint32_t add_own_backend(struct node *n)
+{
+	const struct model_backend own = backend("dns", "10.80.0.1", 7000);
+
+	agent_backend_add(on(n), &own, &by_root);
+	accepted();
+	return receipt.change_id;
 }
 
 /* The node's next writes win against concurrent ones. */
@@ -116,6 +158,14 @@ static void test_merge_when_two_sides_write_then_the_rules_apply(void **state)
 		{"pps=1", "rm", "", "the removal stands"},
 		{"rm", "pps=2", "hash=5tuple pps=2", "its removal"},
 		{"rm", "rm", "", NULL},
+		{"closed=on", "rm add", "hash=5tuple", "closed=on of"},
+		{"rm add", "closed=on", "hash=5tuple closed=on", "closed=(default) of"},
+		{"rm add pps=1", "pps=2 pps=off", "hash=5tuple", "pps=1 of"},
+		{"rm add pps=1", "rm add", "hash=5tuple", "pps=1 of"},
+		{"dial=r1:5", "dial=r1:6", "hash=5tuple dial=r1:6", "dial.r1=5 of"},
+		{"closed=on", "protect=on", "hash=5tuple protect=on", "closed=on of"},
+		{"203.0.113.1", "protect=on", "hash=5tuple protect=on", "vip=203.0.113.1 of"},
+		{"198.51.100.2 +54", "protect=on", "hash=5tuple protect=on", NULL},
 		{"pps=1", "old:hash=source", "hash=source pps=1", NULL},
 		{"pps=1", "old:pps=2", "hash=5tuple pps=2", "pps=1 of"},
 		{"pps=1", "old:pps=2 hash=source", "hash=source pps=2", "pps=1 of"},
@@ -138,6 +188,283 @@ static void test_merge_when_two_sides_write_then_the_rules_apply(void **state)
 		assert_conflict(rows[i].conflict);
 		mesh_close();
 	}
+}
+
+/* The author merges at once, perhaps before it has heard of the other side's backend. */
+static void test_merge_when_a_protected_service_seems_idle_then_conflict(void **state)
+{
+	(void)state;
+	start_forwarders();
+	get_ahead(b);
+	change(a, "closed=on");
+	change(b, "protect=on");
+	deliver(b, a, 100);
+	add_own_backend(b);
+	pass_ms(1000);
+	heal();
+	assert_false(agent_service_find(on(b), "dns")->policy.is_closed);
+	assert_conflict("closed=on of");
+}
+
+static void
+test_ports_when_they_change_beside_a_backend_then_only_a_surprise_conflicts(void **state)
+{
+	static const struct {
+		const char *before, *other, *after, *conflict;
+	} rows[] = {
+		{"", "+50", "", "udp/53 goes to port 7003 instead of 7000"},
+		{"", "+54 +50", "", "udp/53 goes to port 7003 instead of 7000"},
+		{"", "2001:db8::1 +54", "", "no longer fits"},
+		{"", "+54", "", NULL},
+		{"", "+50 -", "", NULL},
+		{"", "", "!+50", NULL},
+		{"+50", "pps=1", "", NULL},
+		{"protect=on +50", "pps=1", "", NULL},
+	};
+
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		print_message("# '%s' against '%s'\n", rows[i].before, rows[i].other);
+		open_with_service(state);
+		get_ahead(b);
+		change(a, rows[i].before);
+		add_own_backend(a);
+		change(b, rows[i].other);
+		heal();
+		change(b, rows[i].after);
+		heal();
+		assert_conflict(rows[i].conflict);
+		agent_resolve(on(c), &by_root);
+		accepted();
+		heal();
+		assert_conflict(NULL);
+		mesh_close();
+	}
+}
+
+static void test_ports_when_a_merge_moves_them_then_protect_refuses(void **state)
+{
+	(void)state;
+	change(a, "protect=on");
+	heal();
+	get_ahead(b);
+	change(a, "+50");
+	add_own_backend(b);
+	change(b, "pps=1");
+	heal();
+	assert_int_equal(agent_service_find(on(b), "dns")->port_count, 1);
+	assert_conflict("port=udp/53 udp/50 of");
+}
+
+static void test_ports_when_a_file_moves_them_then_only_protect_refuses(void **state)
+{
+	struct model_declared d = {MODEL_KIND_SERVICE,
+				   .service = *agent_service_find(on(a), "dns")};
+
+	(void)state;
+	add_own_backend(a);
+	edit("+50", &d.service, NULL);
+	apply(&d, 1, false);
+	accepted();
+	change(a, "protect=on");
+	edit("+49", &d.service, NULL);
+	edit("dial=elsewhere:5", &d.service, NULL);
+	apply(&d, 1, false);
+	expect(-EPERM, "protect=on refuses this change without --force: udp/53 goes to port 7004");
+	heal();
+	assert_conflict(NULL);
+}
+
+static void test_ports_when_services_d_moves_them_then_protect_refuses(void **state)
+{
+	struct model_declared d = {MODEL_KIND_BACKEND, .backend = backend("dns", "10.80.0.1", 53)};
+	const struct agent_apply files = {&d, 1, .file = (const char *[]){"dns.edge"}};
+	const struct agent_request q = {.is_root = true, .is_forced = true};
+	struct agent_changes set;
+
+	(void)state;
+	change(a, "+50 protect=on");
+	agent_changes_look(a->agent, &files, &q, &set);
+	assert_int_equal(agent_changes_do(&set, NULL), 0);
+	agent_changes_free(&set);
+	d.backend.ports = (struct ip_port_range){53, 53};
+	agent_changes_look(on(a), &files, &q, &set);
+	assert_non_null(strstr(set.fault.text, "protect=on refuses"));
+	agent_changes_free(&set);
+}
+
+static void test_ports_when_an_undo_moves_them_then_it_needs_force(void **state)
+{
+	const uint32_t removal = (change(a, "+50"), change(a, "-"));
+	struct agent_request forced = by_root;
+	uint32_t move;
+
+	(void)state;
+	add_own_backend(a);
+	heal();
+	undo(b, removal, -EXDEV, "udp/53 goes to port 7003 instead of 7000");
+	forced.is_forced = true;
+	agent_undo(on(b), removal, HISTORY_UNDO, &forced);
+	expect(0, "udp/53 goes to port 7003 instead of 7000");
+	move = receipt.change_id;
+	change(b, "protect=on");
+	undo(b, move, 0, "is undone"); /* the backend gets its own ports back */
+	heal();
+	assert_conflict(NULL);
+}
+
+static void test_ports_when_a_revert_moves_them_then_conflict(void **state)
+{
+	const uint32_t removal = (change(a, "+50"), change(a, "-"));
+
+	(void)state;
+	heal();
+	add_own_backend(b);
+	heal();
+	agent_undo(on(a), removal, HISTORY_REVERT, &by_root);
+	accepted();
+	heal();
+	assert_conflict("udp/53 goes to port 7003 instead of 7000");
+}
+
+static void test_undo_when_the_backends_node_would_refuse_then_nothing_changes(void **state)
+{
+	struct model_declared want[] = {
+		{MODEL_KIND_SERVICE,
+		 .service = service("web", "198.51.100.2", IPPROTO_TCP, 80, 80)},
+		{MODEL_KIND_BACKEND, .backend = backend("dns", "10.80.0.1", 53)},
+	};
+	uint32_t id;
+
+	(void)state;
+	start_forwarders();
+	change(a, "protect=on");
+	apply(want, 2, false);
+	accepted();
+	id = receipt.change_id;
+	heal();
+	undo(b, id, -EPERM, "no usable backend will be left");
+	assert_non_null(agent_service_find(on(b), "web"));
+	add_own_backend(c);
+	heal();
+	undo(b, id, 0, "is undone");
+	heal();
+	assert_int_equal(a->agent->backends->own_count, 0);
+}
+
+static void test_undo_when_a_later_change_has_set_the_same_value_then_refused(void **state)
+{
+	const uint32_t first = change(a, "pps=5 pps=6 pps=5"), removal = change(a, "rm add rm");
+	char later[16];
+
+	(void)state;
+	snprintf(later, sizeof(later), "%08x", receipt.change_id);
+	undo(a, removal, -EBUSY, later);
+	for (int i = 0; i < 3; i++)
+		undo(a, 0, 0, "is undone");
+	undo(a, first, -EBUSY, "was set again, in its field pps");
+	for (int i = 0; i < 3; i++)
+		undo(a, 0, 0, "is undone");
+	assert_int_equal(agent_service_find(on(a), "dns")->policy.pps, 0);
+}
+
+static uint32_t set_weight(struct node *n, uint16_t weight)
+{
+	agent_backend_edit(on(n),
+			   &(struct agent_backend_edit){"a/dns/10.80.0.1:7000", .weight = weight},
+			   &by_root);
+	accepted();
+	heal();
+	return receipt.change_id;
+}
+
+static void test_undo_when_another_node_has_set_the_same_weight_then_refused(void **state)
+{
+	uint32_t own, ordered;
+
+	(void)state;
+	add_own_backend(a);
+	own = set_weight(a, 7);
+	set_weight(b, 8);
+	ordered = set_weight(b, 7);
+	undo(a, own, -EBUSY, "was set again");
+	set_weight(a, 9);
+	set_weight(a, 7);
+	undo(b, ordered, -EBUSY, "was set again");
+}
+
+static void test_undo_when_its_value_has_won_a_conflict_then_accepted(void **state)
+{
+	uint32_t winner;
+
+	(void)state;
+	get_ahead(b);
+	winner = change(b, "pps=2");
+	pass_ms(1000);
+	change(a, "pps=1");
+	heal();
+	undo(c, winner, 0, "is undone");
+}
+
+static void test_undo_when_a_guard_reverts_then_a_later_drain_stays(void **state)
+{
+	struct model_declared room;
+	uint32_t first;
+
+	(void)state;
+	drain(a, true);
+	first = receipt.change_id;
+	drain(a, false);
+	drain(a, true);
+	agent_undo(on(a), first, HISTORY_REVERT, &by_root);
+	accepted();
+	assert_non_null(agent_object_find(on(a), MODEL_KIND_OVERRIDE, "node/a", &room));
+}
+
+static void test_undo_when_services_d_is_newer_then_it_takes_the_command(void **state)
+{
+	struct model_declared d = {MODEL_KIND_BACKEND, .backend = backend("dns", "10.80.0.1", 53)};
+	const struct agent_apply files = {&d, 1, .file = (const char *[]){"dns.edge"}};
+	struct agent_changes set;
+
+	(void)state;
+	change(a, "pps=1");
+	agent_changes_look(a->agent, &files, &by_root, &set);
+	assert_int_equal(agent_changes_do(&set, NULL), 0);
+	agent_changes_free(&set);
+	accepted();
+	undo(a, 0, 0, "is undone");
+	assert_int_equal(agent_service_find(on(a), "dns")->policy.pps, 0);
+}
+
+static uint32_t apply_dial(struct node *n, const char *dial)
+{
+	struct model_declared d = {MODEL_KIND_SERVICE,
+				   .service = *agent_service_find(on(n), "dns")};
+
+	assert_int_equal(model_policy_set(&d.service, dial, NULL), 0);
+	apply(&d, 1, false);
+	accepted();
+	return receipt.change_id;
+}
+
+#define LONG_REGION "region-with-a-very-long-name-0"
+
+static void test_dial_when_the_list_has_no_room_then_merge_and_undo_say_so(void **state)
+{
+	uint32_t id;
+
+	(void)state;
+	apply_dial(a, "dial=" LONG_REGION "1:50");
+	apply_dial(a, "dial=" LONG_REGION "2:50");
+	heal();
+	get_ahead(b);
+	apply_dial(a, "dial=" LONG_REGION "3:50");
+	apply_dial(b, "dial=" LONG_REGION "4:50");
+	heal();
+	assert_conflict("dial." LONG_REGION "3=50 of");
+	id = apply_dial(b, "dial=" LONG_REGION "1:100");
+	apply_dial(b, "dial=" LONG_REGION "5:50");
+	undo(b, id, -EBUSY, "no room");
 }
 
 static void test_merge_when_an_equal_value_was_already_replaced_then_conflict(void **state)
@@ -181,6 +508,22 @@ static void test_merge_when_a_refused_change_wins_then_conflict(void **state)
 	assert_int_equal(await_answer(), -EIO);
 	heal();
 	assert_conflict("its removal");
+}
+
+static void test_undrain_when_refused_then_the_backend_keeps_draining(void **state)
+{
+	const char *key = "dns/10.80.0.1:7000";
+
+	(void)state;
+	add_own_backend(a);
+	agent_backend_drain(on(a), key, true, &by_me, &by_root);
+	accepted();
+	on(a);
+	sign_fails = 2;
+	agent_backend_drain(a->agent, key, false, &by_me, &by_root);
+	assert_int_equal(await_answer(), -EIO);
+	heal();
+	assert_true(agent_own_find(a->agent, key)->model.is_draining);
 }
 
 static void test_weight_when_its_backend_is_removed_meanwhile_then_conflict(void **state)
@@ -275,6 +618,40 @@ static void test_bound_when_bans_and_drains_flood_then_services_stay(void **stat
 	accepted();
 	agent_undo(on(a), id, HISTORY_UNDO, &by_root);
 	accepted();
+}
+
+static uint32_t deny(const char *prefix, uint64_t duration_ms, const char *message)
+{
+	struct model_filter f = {.verb = DP_FILTER_DENY, .lease.duration_ms = duration_ms};
+	struct agent_request q = by_root;
+
+	snprintf(q.message, sizeof(q.message), "%s", message);
+	assert_int_equal(ip_parse_prefix(prefix, &f.prefix), 0);
+	agent_filter_add(on(a), &f, &q);
+	accepted();
+	return receipt.change_id;
+}
+
+static void test_bound_when_bans_flood_then_other_filters_stay(void **state)
+{
+	const uint32_t id[] = {deny("198.19.0.0/16", 600000, ""), deny("198.18.1.1/32", 0, ""),
+			       deny("198.18.1.2/32", 600000, "by hand")};
+
+	(void)state;
+	for (int i = 0; i < HISTORY_KEPT_ENTRIES + 10; i++)
+		deny("100.64.0.1/32", 600000, "");
+	for (size_t i = 0; i < sizeof(id) / sizeof(*id); i++)
+		undo(a, id[i], 0, "is undone");
+}
+
+static void test_undo_when_a_ban_was_given_again_then_refused(void **state)
+{
+	const uint32_t first = deny("100.64.0.1/32", 600000, "");
+
+	(void)state;
+	deny("100.64.0.1/32", 600000, "again");
+	deny("100.64.0.2/32", 600000, "");
+	undo(a, first, -EBUSY, "was set again");
 }
 
 static void test_bound_when_a_change_is_oversized_then_done_without_undo(void **state)
@@ -374,9 +751,27 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_merge_when_two_sides_write_then_the_rules_apply),
+		cmocka_unit_test(
+			test_ports_when_they_change_beside_a_backend_then_only_a_surprise_conflicts),
+		MESH_TEST(test_merge_when_a_protected_service_seems_idle_then_conflict),
+		MESH_TEST(test_ports_when_a_merge_moves_them_then_protect_refuses),
+		MESH_TEST(test_ports_when_a_file_moves_them_then_only_protect_refuses),
+		MESH_TEST(test_ports_when_services_d_moves_them_then_protect_refuses),
+		MESH_TEST(test_ports_when_an_undo_moves_them_then_it_needs_force),
+		MESH_TEST(test_ports_when_a_revert_moves_them_then_conflict),
+		MESH_TEST(test_undo_when_the_backends_node_would_refuse_then_nothing_changes),
+		MESH_TEST(test_undo_when_a_later_change_has_set_the_same_value_then_refused),
+		MESH_TEST(test_undo_when_another_node_has_set_the_same_weight_then_refused),
+		MESH_TEST(test_undo_when_its_value_has_won_a_conflict_then_accepted),
+		MESH_TEST(test_undo_when_a_guard_reverts_then_a_later_drain_stays),
+		MESH_TEST(test_undo_when_a_ban_was_given_again_then_refused),
+		MESH_TEST(test_undo_when_services_d_is_newer_then_it_takes_the_command),
+		MESH_TEST(test_dial_when_the_list_has_no_room_then_merge_and_undo_say_so),
+		MESH_TEST(test_bound_when_bans_flood_then_other_filters_stay),
 		MESH_TEST(test_merge_when_an_equal_value_was_already_replaced_then_conflict),
 		MESH_TEST(test_merge_when_the_other_side_has_expired_then_conflict),
 		MESH_TEST(test_merge_when_a_refused_change_wins_then_conflict),
+		MESH_TEST(test_undrain_when_refused_then_the_backend_keeps_draining),
 		MESH_TEST(test_weight_when_its_backend_is_removed_meanwhile_then_conflict),
 		MESH_TEST(test_crash_when_a_set_is_sent_but_not_stored_then_conflict),
 		MESH_TEST(test_crash_when_a_timed_filter_is_answered_then_it_stays),

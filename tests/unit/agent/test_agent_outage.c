@@ -25,6 +25,9 @@ static const struct row {
 	{"vip2:198.51.100.2", "vip:198.51.100.2", NULL, false},
 	{"", "vip2:2001:db8::1", NULL, false},
 	{"", "vip:2001:db8::1 rm:1", "no VIP will be left for dns (IPv4)", false},
+	{"", "udp:70", "none of the ports of dns will be left", false},
+	{"", "protect=off tcp:53", "none of the ports", false},
+	{"", "udp:53", NULL, false},
 	{"", "vip:shared", NULL, false},
 	{"vip:shared", "edge:node/a", NULL, false},
 	{"", "deny:0.0.0.0/1", NULL, false},
@@ -74,6 +77,11 @@ static void add_word(struct agent_changes *c, struct model_service *s, char *arg
 	} else if (strstr("vip vip2", verb)) {
 		s->vip_count = verb[3] ? 2 : 1;
 		assert_int_equal(model_vip_parse(arg, &s->vip[s->vip_count - 1]), 0);
+	} else if (strstr("udp tcp", verb)) {
+		uint16_t port = (uint16_t)strtoul(arg, NULL, 10);
+
+		s->port[0] = (struct model_port){*verb == 'u' ? IPPROTO_UDP : IPPROTO_TCP,
+						 .ports = {port, port}};
 	} else if (strstr("drain edge backends", verb)) {
 		agent_change_drain(c, arg,
 				   &(struct agent_order){.part = *verb == 'd' ? MODEL_DRAIN_ALL
