@@ -104,13 +104,14 @@ void agent_backend_order_changed(struct agent *a, const char *override)
 	char ours[AGENT_ORDER_KEY_MAX];
 	struct own_backend *o;
 
-	if (v && !v->override.expires_unix_s)
-		return;
 	agent_order_key(a->cfg.self.name, "", ours);
 	o = strncmp(override, ours, strlen(ours)) ? NULL
 						  : agent_own_find(a, override + strlen(ours));
-	if (o && o->model.is_draining)
-		o->is_order_gone = a->ops->has_order_gone = true;
+	if (!o || !o->model.is_draining)
+		return;
+	/* A refused change removes the drain and restores it at once. */
+	o->is_order_gone = !v || v->override.expires_unix_s;
+	a->ops->has_order_gone |= o->is_order_gone;
 }
 
 void agent_backend_orders(struct agent *a)
