@@ -198,4 +198,4 @@ $(PROGS): $(OUT)/libedge.a
 include tests/tests.mk
 
 .SECONDARY:
--include $(shell find build \( -path build/vm -o -path 'build/engine*' -o -path 'build/release-*' \) -prune -o -name '*.d' -type f -print 2>/dev/null)
+-include $(shell find build \( -path build/vm -o -path 'build/engine*' -o -path build/kubernetes -o -path 'build/release-*' \) -prune -o -name '*.d' -type f -print 2>/dev/null)

@@ -98,6 +98,15 @@ test-long: deps
 test-platforms: ## emulated network cards, Debian 13 with its kernel, and an emulated arm64 machine; not in CI (ONLY=cards, kernel, debian13 or arm64; VM_CACHE=folder for downloads)
 	$(Q)tests/platforms/run.sh $(ONLY)
 
+# KUBERNETES=tests/kubernetes/test_x.sh runs one script.
+KUBERNETES := $(sort $(wildcard tests/kubernetes/test_*.sh))
+.PHONY: test-kubernetes
+test-kubernetes: ## real Kubernetes clusters in the lab, with the programs on PATH or from conda-forge (KUBE_CACHE=folder for downloads)
+test-kubernetes: deps
+	$(Q)tests/kubernetes/programs.sh >/dev/null
+	$(Q)$(MAKE) --no-print-directory lab
+	$(Q)JOBS=$(or $(JOBS),1) TEST_TIMEOUT=$(or $(TEST_TIMEOUT),1800) OUT=$(OUT) $(RUN) $(KUBERNETES)
+
 # The long scripts start first, so that short tests fill the end of the run.
 check: ## the tests of both targets in one run, without make deps and make lint
 check: lab $(call programs_of,$(TESTS)) $(BENCH_SKEL)

@@ -35,16 +35,20 @@ internet() {
 }
 
 # The router gives each flow a random port, and lets nothing in but replies.
-home() { # NAME PUBLIC-ADDRESS ADDRESS
-	lab_router "r-$1"
-	attach "r-$1" wan internet "$2"
-	machine "$1" "r-$1" "$3"
-	lab_in "r-$1" nft -f - <<-RULES || lab_die 'nft: no NAT'
+nat_router() { # NAME PUBLIC-ADDRESS
+	lab_router "$1"
+	attach "$1" wan internet "$2"
+	lab_in "$1" nft -f - <<-RULES || lab_die 'nft: no NAT'
 		table ip home {
 			chain out { type nat hook postrouting priority srcnat; oifname wan masquerade random; }
 			chain in { type filter hook forward priority 0; iifname wan ct state new drop; }
 		}
 	RULES
+}
+
+home() { # NAME PUBLIC-ADDRESS ADDRESS
+	nat_router "r-$1" "$2"
+	machine "$1" "r-$1" "$3"
 }
 
 renumber() { # MACHINE ADDRESS: in the same subnet
