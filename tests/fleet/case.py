@@ -69,7 +69,7 @@ class Case:
     def warm_up(self):
         values, service = self.values, self.service
         names = [n for n in choices.of_kind("policy") if values[n] != "default"]
-        policies = [f"{name}={values[name]}" for name in names]
+        policies = [f"{n}={values[n]}" for n in names if n != "default-check"]
         policies += os.environ.get("POLICIES", "").split()
         service.declare(policies, self._leave_distant_flows)
         service.settle()

@@ -127,6 +127,17 @@ policy("host_ports", "", {"take": "vip=shared"})
 policy("protect", "", {"on": "old=none"})
 policy("moves", "", {"on": "protocol=tcp"})
 policy("rows", "251 4099")
+# The policy `check`. The backends inherit the choice "check" from it, or it would fail
+# them all, and they override or decline it.
+policy(
+    "default-check",
+    "",
+    {
+        "inherited": "check=tcp|request",
+        "overridden": "check!=default",
+        "declined": "check=default old=none",
+    },
+)
 
 # ---- Options of backends. service.OPTIONS turns them into arguments.
 

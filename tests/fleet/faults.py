@@ -21,9 +21,9 @@ import deploys
 import mistakes
 from bans import banned
 from mesh import EDGE, ROUTER
-from steps import added, dead_gateway, deleted, full_queue, joined, killed, link, mode
-from steps import nft, ordered, policy, removed, setting, shell, signals, started, tc
-from steps import vpn
+from steps import added, dead_gateway, default_check, deleted, full_queue, joined
+from steps import killed, link, mode, nft, ordered, policy, removed, setting, shell
+from steps import signals, started, tc, vpn
 
 # The namespaces of a backend's application and of its node.
 APP, NODE = "{space}", "{node}"
@@ -328,6 +328,15 @@ fault("remove", "", removed(), needs=SPARE, ends=True, **CLOSES)
 fault("ban", "", banned(), needs=f"old=none {ALONE}")
 CHECKED = f"{SPARE} check=request panic=default"
 fault("check-fails", "", mode("sick"), needs=CHECKED, **CLOSES)
+# Each repair is the opposite change, so it may lose no flow either.
+INHERITED = f"default-check=inherited {ALONE}"
+UNCHECKED = f"check=default default-check=default old=none {ALONE}"
+for name, change, reverse, needs in [
+    ("added", "tcp", "off", UNCHECKED + " protocol=tcp"),
+    ("changed", "{check},rise=3", "{check}", INHERITED),
+    ("removed", "off", "{check}", INHERITED + " old=none"),
+]:
+    fault(f"default-check-{name}", "", default_check(change, reverse), needs=needs)
 DEPLOYS = dict(needs=f"{CHECKED} {ALONE}", script=deploys.run, is_change=True)
 fault("deploys", "", **DEPLOYS)
 fault("deploys-two-protocols", "", ports=(PORT, OTHER_PROTOCOL), **DEPLOYS)
@@ -342,6 +351,13 @@ fault("guard-keeps", "", script=mistakes.guarded_tuning, needs=f"old=none {ALONE
 GUARDED = dict(needs=f"old=none rate!=rare {ALONE}", extra_s=mistakes.BASELINE_S)
 fault("guard-reverts", "", script=mistakes.guarded_mistake, **GUARDED)
 fault("guard-restores", "", script=mistakes.guarded_removal, **GUARDED)
+fault(
+    "guard-reverts-check",
+    "",
+    script=mistakes.guarded_check,
+    needs=f"rate!=rare panic=default {UNCHECKED}",
+    extra_s=mistakes.BASELINE_S,
+)
 
 # ---- Calm runs
 

@@ -162,6 +162,10 @@ class Mesh:
     def workers(self, region):
         return [n for n in self.nodes if n.region == region and n.role != "edge"]
 
+    def new_nodes(self):
+        """Return the nodes that run this release."""
+        return [node for node in self.nodes if node.name not in self.old]
+
     def lab(self, command):
         """Run a line in the shell of lab.sh, and return its output."""
         with self._lock:

@@ -4,6 +4,7 @@
 import time
 
 from mesh import EDGE, Failure, wait_until
+from service import WRONG_CHECK
 from steps import step
 
 GUARD = "--guard", "10s"
@@ -85,6 +86,14 @@ def _must_revert(service, *mistake):
 def guarded_mistake(services, _):
     (service,) = services
     _must_revert(service, *service.random.choice(_closings(service)))
+
+
+def guarded_check(services, _):
+    (service,) = services
+    _must_revert(service, "service", "set", service.name, f"check={WRONG_CHECK}")
+    service.await_check("off")
+    for backend in service.backends.values():
+        backend.failing.append(service.outages[-1])
 
 
 def guarded_removal(services, _):

@@ -81,6 +81,7 @@ class Lab:
         self.mesh, self.report = mesh, report
         self.totals = collections.Counter()
         self.has_failed = False
+        self.services = []  # those that are declared
         self.loop, self.receipts = Loop(mesh), Receipts()
         self.loop.spawn(self.receipts.read())
         self.loop.start()

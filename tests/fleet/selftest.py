@@ -29,6 +29,7 @@ def checks():
     """Yield a title and the items that are wrong."""
     cases, coverage = generate(1, 2500)
     policies = dict(in_help(r"^  (\w+)=(\S+)", "service", "set"))
+    policies["default-check"] = policies.pop("check")  # An option has that name.
     yield "each policy has a generator", set(policies) ^ set(of_kind("policy"))
     yield "each word of a policy is generated", [
         name
@@ -36,7 +37,12 @@ def checks():
         if len({case.get(name) for case in cases}) <= form.count("|")
     ]
     options = set(in_help(r"^  (--[\w-]+)", "backend", "add"))
-    options -= {"--force", "--guard", "--message"}  # These are no settings.
+    options -= {
+        "--force",
+        "--guard",
+        "--if-needed",
+        "--message",
+    }  # These are no settings.
     yield "each backend option has a generator", options ^ {
         words.split()[0]
         for needs, _, words in OPTIONS

@@ -7,6 +7,7 @@ import math
 import os
 import pathlib
 import random
+import re
 import subprocess
 import time
 
@@ -40,16 +41,21 @@ SOURCES = {
     "strangers": ("100.{r}.255.{host}", "2001:db8:{r}:ff{host:02x}::1"),
     "forged": ("198.19.{n}.{host}", "2001:db8:19:{n:x}{host:02x}::1"),
 }
+# The health checks, and the cases that have each.
+CHECKS = {
+    "check=tcp": "tcp:timeout=1s",
+    "check=exec": "exec:run=true,interval=5s,timeout=5s",
+    "check=request protocol=tcp": "http:timeout=1s",
+    "check=request protocol=udp": "udp:send=text:GET,expect=hex:485454502f312e302032"
+    ",timeout=1s",
+}
+# No application passes this check.
+WRONG_CHECK = "dns:name=example.org,timeout=500ms"
 # The arguments of `backend add`: the cases, the backends, and the words.
 OPTIONS = [
-    ("check=tcp", "all", "--check tcp:timeout=1s"),
-    ("check=exec", "all", "--check exec:run=true,interval=5s,timeout=5s"),
-    ("check=request protocol=tcp", "all", "--check http:timeout=1s"),
-    (
-        "check=request protocol=udp",
-        "all",
-        "--check udp:send=text:GET,expect=hex:485454502f312e302032,timeout=1s",
-    ),
+    ("check!=default default-check!=inherited", "all", "--check {check}"),
+    ("default-check=inherited", "old", "--check {check}"),
+    ("default-check=declined", "all", "--check none"),
     ("weight=300", "first", "--weight 300"),
     ("ports=yes", "all", "--ports {vip_port}-{vip_top_port}"),
     ("quic-id=yes", "all", "--quic-id {port:08x}"),
@@ -195,11 +201,17 @@ class Backend:
     def ctl(self, verb, *args):
         return self.mesh.ctl(self.node.name, "backend", verb, self.address, *args)
 
+    def inherited_check(self):
+        shown = self.mesh.query(self.node.name, "backend", "show", self.address)
+        (backend,) = shown["backends"]
+        return backend["check"] if backend.get("is_check_inherited") else "off"
+
     def register(self):
+        roles = "all", self.role, "old" if self.node.name in self.mesh.old else "new"
         options = [
             self.fill(word)
             for needs, role, words in OPTIONS
-            if self.service.has(needs) and role in ("all", self.role)
+            if self.service.has(needs) and role in roles
             for word in words.split()
         ]
         self.ctl("add", *options)
@@ -267,6 +279,7 @@ class Service(contextlib.ExitStack):
             port=self.port,
             next_port=self.port + 1,
             last_port=self.port + 9,
+            check=next((CHECKS[cases] for cases in CHECKS if has(cases)), "none"),
         )
         self.vip = self.words[case["vip"]]
         self.declared = [self.fill(p) for p in fault.declared_ports or fault.ports]
@@ -313,6 +326,11 @@ class Service(contextlib.ExitStack):
             allowed = self.words["all_clients"], "--service", self.name, "--force"
             self.ctl("filter", "add", "allow", *allowed)
         self.lab.observer.await_all("the service", lambda s: self.name in s.services)
+        self.lab.services.append(self)
+        self.callback(self.lab.services.remove, self)
+        if self.has("default-check!=default"):
+            is_inherited = self.has("default-check=inherited")
+            self.set_check(self.words["check"] if is_inherited else WRONG_CHECK)
         nodes = self._nodes()
         roles = ["first"] + ["other"] * (len(nodes) - 1)
         pairs = list(zip(nodes, roles))
@@ -326,6 +344,24 @@ class Service(contextlib.ExitStack):
         if self.has("standby=yes"):
             region = nodes[0].region
             self.add(self.random.choice(self.mesh.workers(region)), "standby")
+        if self.has("default-check=inherited"):
+            self.await_check(self.words["check"])
+
+    def set_check(self, check):
+        node = self.random.choice(self.mesh.new_nodes())
+        self.mesh.ctl(node.name, "service", "set", self.name, f"check={check}")
+
+    def await_check(self, check):
+        """Wait until the backends have inherited this check."""
+
+        def settings(text):
+            return set(re.split("[:,]", text)) - {"timeout=1s"}  # It is the default.
+
+        for b in self.present():
+            if b.node.name not in self.mesh.old and not wait_until(
+                lambda: settings(b.inherited_check()) == settings(check)
+            ):
+                raise Failure(f"{b.name} inherits {b.inherited_check()}, not {check}")
 
     def _nodes(self):
         workers, offset = self.mesh.workers(HOME), self.random.randrange(2)

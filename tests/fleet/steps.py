@@ -29,6 +29,16 @@ def policy(backend, damage, repair):
 
 
 @step
+def default_check(backend, change, reverse):
+    service = backend.service
+    service.set_check(service.fill(change))
+    yield
+    service.await_check(service.fill(change))
+    service.set_check(service.fill(reverse))
+    service.await_check(service.fill(reverse))
+
+
+@step
 def program(backend, space, *command):
     process = backend.spawn(space, *command)
     yield
