@@ -241,7 +241,7 @@ static void write_items(FILE *f, const msgpack_object *r, const char *key)
 static void show_leftovers(const msgpack_object *r)
 {
 	char *text = NULL, *at;
-	size_t len;
+	size_t len, count = ectl_count(r, "leftovers");
 	FILE *f = ectl_need(open_memstream(&text, &len));
 
 	write_items(f, r, "leftovers");
@@ -252,6 +252,9 @@ static void show_leftovers(const msgpack_object *r)
 	     line = strtok_r(NULL, "\n", &at))
 		printf("# %s\n", line);
 	free(text);
+	ectl_error_line("edgectl: warning: %zu object%s exported only as a comment, because apply "
+			"would refuse %s; see the end of the output",
+			count, count == 1 ? " is" : "s are", count == 1 ? "it" : "them");
 }
 
 static void show_export(const msgpack_object *r)

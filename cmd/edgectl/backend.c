@@ -150,16 +150,18 @@ static int split_spec(struct ctl_args *a, struct err *e)
 	return ctl_args_set(a, CTL_A_addr, addr, "ADDR:PORT", e);
 }
 
+#define WANT_PATH "an absolute path in printable ASCII without spaces"
+
 static int set_watch(struct ectl_line *l, struct err *e)
 {
 	const struct add_options *o = l->options;
 	struct ctl_args *a = &l->args;
 
 	if (ctl_args_watch(a, "pid", o->pid, "a process id", e) ||
-	    ctl_args_watch(a, "pidfile", o->pidfile, "an absolute path", e) ||
+	    ctl_args_watch(a, "pidfile", o->pidfile, WANT_PATH, e) ||
 	    ctl_args_watch(a, "unit", o->unit, "the name of a systemd unit", e))
 		return -EINVAL;
-	return ctl_args_watch(a, "cgroup", o->cgroup, "an absolute path", e);
+	return ctl_args_watch(a, "cgroup", o->cgroup, WANT_PATH, e);
 }
 
 static int check_add(struct ectl_line *l, struct err *e)

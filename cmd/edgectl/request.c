@@ -83,6 +83,9 @@ int ectl_change(const struct ectl_line *l, struct ctl_client *c, const char *met
 	while ((rc = ectl_call(c, method, &a, ret_result, e)) == CTL_REFUSED &&
 	       (a.has & refused_parameter(e)))
 		a.has &= ~refused_parameter(e);
+	if (rc == CTL_REFUSED && strstr(e->text, "takes no parameter"))
+		snprintf(e->text + strlen(e->text), sizeof(e->text) - strlen(e->text),
+			 "; this edged may be older than edgectl");
 	if (!rc)
 		ectl_text(*ret_result, "change", change_id);
 	if (!rc && ectl_has(*ret_result, "changed") && ectl_effect != ECTL_CHANGED)

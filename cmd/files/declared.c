@@ -475,8 +475,11 @@ void declared_write(FILE *f, const struct model_declared *thing, size_t count)
 				d->filter.service);
 		if (!is_more && d->kind == MODEL_KIND_FILTER && d->filter.why[0])
 			declared_write_line(f, "why", d->filter.why);
+		/* It comes first, so that no truncated file is valid without it. */
+		if (d->kind == MODEL_KIND_SERVICE && d->service.policy.is_protected)
+			declared_write_line(f, "protect", "on");
 		while (model_declared_next(d, &cursor, &l))
-			if (strcmp(l.key, "why") != 0)
+			if (strcmp(l.key, "why") != 0 && strcmp(l.key, "protect") != 0)
 				declared_write_line(f, l.key, l.value);
 	}
 }

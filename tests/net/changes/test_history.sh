@@ -75,6 +75,7 @@ change service set game pps=150k
 
 change service rm game
 ok 'an export keeps the backend of a removed service as a comment' shows '# ?backend game' nyc-1 export
+ok '... with a warning' like "$(lab_ctl nyc-1 export 2>&1 >/dev/null)" '*warning: 1 object*only as a comment*'
 ok '... and so applies' lab_ctl nyc-1 apply <(lab_ctl nyc-1 export) --yes
 lab_kill nyc-1 edged KILL
 lab_kill ams-1 edged KILL

@@ -16,9 +16,10 @@ lab_start_all
 shows() { like "$(lab_ctl "${@:2}" 2>&1)" "*$1*"; } # PATTERN NODE ARGS...
 
 ok 'control: the old node has no history' shows 'no method of that name' old history
+ok '... and no guard' shows "no parameter 'guard'; this edged may be older" old service rm game --guard 10s
 ok 'the new node adds a protected service' lab_ctl new service add game --vip 198.51.100.70 --port udp/7 --policy protect=on
 ok 'the old node changes it' soon lab_ctl old service set game pps=100 --force
-ok '... and keeps the policy' soon shows 'pps = 100*protect = on' new export
+ok '... and keeps the policy' soon shows 'protect = on*pps = 100' new export
 lab_ctl new service set game pps=200 >/dev/null
 ok 'the old node reads a recorded change' soon shows 'pps = 200' old export
 lab_ctl old service set game pps=300 >/dev/null

@@ -29,6 +29,7 @@ ok 'it answers' soon answers
 ok 'an undo of its backend is refused' refused ams-1 undo
 soon lab_ctl nyc-1 history --id "$(lab_ctl ams-1 --json history | jq -r '.changes[0].id')"
 ok '... also by another node, before it writes' like "$(errors nyc-1 undo)" '*cannot undo*protect=on refuses*'
+ok 'a truncated export cannot lose only the policy' like "$(lab_ctl nyc-1 export)" $'?service game]\nprotect = on\nvip*'
 ok 'so is an empty file' refused nyc-1 apply - --prune --yes </dev/null
 ok '... a mistyped VIP in a file without the policy' refused nyc-1 apply - --yes < <(game 198.51.10.70)
 ok '... an IPv6 VIP in place of the IPv4 one' refused nyc-1 service set game --vip 2001:db8:100::70

@@ -98,7 +98,7 @@ static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 		{"backend add dns 10.0.0.1:53 --pid 1 --unit a",
 		 "only one of --pid, --pidfile, --unit and --cgroup can be given"},
 		{"backend add dns 10.0.0.1:53 --pidfile x",
-		 "--pidfile: got 'x', expected an absolute path"},
+		 "--pidfile: got 'x', expected an absolute path in printable ASCII without spaces"},
 		{"backend add dns 10.0.0.1:53 --ports 5-4",
 		 "backend add: --ports: got '5-4', expected one range such as 5000-5999"},
 		{"backend add dns 10.0.0.1:53 --weight 0",
