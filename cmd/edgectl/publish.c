@@ -14,12 +14,50 @@
 
 #define SPREAD_S 15 /* until all edges have applied the change */
 
+/* "tcp/80 --proxy HOST:8080" means "tcp/80:8080 --proxy HOST". The caller has checked the form of the ports. */
+static int map_ports_to(uint16_t target_port, struct ctl_texts *ports, struct err *e)
+{
+	struct model_port first, port;
+	char text[24];
+
+	(void)ctl_port_parse(ports->text[0], &first);
+	for (size_t i = 0; i < ports->count; i++) {
+		(void)ctl_port_parse(ports->text[i], &port);
+		if (port.ports.lo != first.ports.lo || port.ports.hi != port.ports.lo ||
+		    (port.to && port.to != target_port))
+			return err_set(
+				e, -EINVAL,
+				"--proxy: port %u fits only one unmapped port; give only the "
+				"address, and map each port like tcp/80:8080",
+				target_port);
+		snprintf(ports->text[i], sizeof(ports->text[i]), "%s:%u",
+			 model_port_text(&port, text), target_port);
+	}
+	return 0;
+}
+
+static int read_target(struct ectl_line *l, struct err *e)
+{
+	struct publish_options *o = l->options;
+	char numeric[IP_TEXT_MAX];
+	const char *text = value_expand_localhost(o->proxy, numeric, sizeof(numeric));
+	uint16_t port;
+
+	if (!ip_parse(text, &o->target))
+		return 0;
+	if (!ip_parse_addr_port(text, &o->target, &port))
+		return map_ports_to(port, &l->args.ports, e);
+	return err_set(e, -EINVAL,
+		       "--proxy: got '%.60s', expected an IP address such as 127.0.0.1 or "
+		       "127.0.0.1:8080",
+		       o->proxy);
+}
+
 static int check_publish(struct ectl_line *l, struct err *e)
 {
 	const struct publish_options *o = l->options;
 	struct ctl_args a = l->args;
 	struct model_service s;
-	char numeric[IP_TEXT_MAX];
 	struct ip_addr addr;
 
 	if (o->address && (ip_parse(o->address, &addr) || !ip_is_unicast(&addr)))
@@ -29,17 +67,15 @@ static int check_publish(struct ectl_line *l, struct err *e)
 			       o->address);
 	if (a.proxy_protocol && !o->proxy)
 		return err_set(e, -EINVAL, "--proxy-protocol needs --proxy");
-	if (o->proxy && ip_parse(value_expand_localhost(o->proxy, numeric, sizeof(numeric)), &addr))
-		return err_set(e, -EINVAL,
-			       "--proxy: got '%.60s', expected an IP address such as 127.0.0.1; "
-			       "to map a port, write it like tcp/80:8080",
-			       o->proxy);
 	for (size_t i = 0; i < a.ports.count; i++)
 		if (ctl_port_parse(a.ports.text[i], &s.port[0]))
 			return err_set(e, -EINVAL,
 				       "PORT: got '%.60s', expected a form like tcp/80, "
 				       "tcp/80:8080 or udp/5000-5999",
 				       a.ports.text[i]);
+	if (o->proxy && read_target(l, e))
+		return -EINVAL;
+	a.ports = l->args.ports;
 	if (ctl_args_watch(&l->args, "unit", o->unit, "the name of a systemd unit", e))
 		return -EINVAL;
 	if (!a.vips.count)
@@ -365,7 +401,7 @@ const struct ectl_command ectl_publish_commands[] = {
 		  "fixed address of the application (default: this machine's address, also "
 		  "after it changes)",
 		  ECTL_OWN(struct publish_options, address)},
-		 {"proxy", "ADDRESS",
+		 {"proxy", "ADDRESS[:PORT]",
 		  "relay to an application on loopback, on another host or of the other address "
 		  "family",
 		  ECTL_OWN(struct publish_options, proxy)},

@@ -8,6 +8,7 @@
 struct publish_options {
 	const char *address, *unit, *proxy;
 	bool allows_closed;
+	struct ip_addr target; /* of `proxy` */
 };
 
 struct publication {

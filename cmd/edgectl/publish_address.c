@@ -4,7 +4,6 @@
 #include <netinet/in.h>
 
 #include "cmd/edgectl/publish.h"
-#include "edge/base/value.h"
 #include "edge/health/host_addresses.h"
 #include "edge/health/listener.h"
 #include "edge/os/interface_of.h"
@@ -104,11 +103,9 @@ static int choose_target(struct publication *p, size_t f, struct err *e)
 {
 	const struct publish_options *o = p->line->options;
 	char host[IP_TEXT_MAX], item[24], list[ECTL_TEXT_MAX] = ",";
-	struct ip_addr target, elsewhere;
+	struct ip_addr target = o->target, elsewhere;
 	size_t len;
 
-	/* check_publish() has accepted it. */
-	(void)ip_parse(value_expand_localhost(o->proxy, host, sizeof(host)), &target);
 	if (ip_is_loopback(&target) || !interface_of_address("--proxy", &target, item, e)) {
 		if (!o->allows_closed && check_listeners(p, target, &elsewhere, e))
 			return e->code;

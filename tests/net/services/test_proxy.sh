@@ -68,7 +68,7 @@ ctl backend set moved $HOME4:9085 --proxy 127.0.0.1:8444 --proxy-protocol --chec
 ok 'an HTTPS check sends the header before its handshake' soon says 'output *status 200' ctl backend show moved $HOME4:9085
 lab_app headers home socat -u TCP-LISTEN:8086,bind=127.0.0.1,fork -
 ctl backend set moved $HOME4:9085 --proxy 127.0.0.1:8086 --proxy-protocol --check tcp >/dev/null
-ok 'another host is published' ctl publish box tcp/7001:7000 udp/7001:7000 "${BOTH[@]}" --proxy $BOX
+ok 'another host is published with its port' ctl publish box tcp/7001 udp/7001 "${BOTH[@]}" --proxy $BOX:7000
 ok '... and serves TCP' soon says box tcp_name 7001
 for vip in $VPS $VPS6; do ok "... and UDP on $vip" soon says box udp_whoami client "$vip" 7001; done
 ok '... also in a range' ctl publish range udp/6000-6009:6995 --proxy $BOX

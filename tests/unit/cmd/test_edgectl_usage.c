@@ -4,6 +4,10 @@
 
 #include "tests/unit/cmd/edgectl_run.h"
 
+#define ONE_PORT                                                                                   \
+	"--proxy: port 8080 fits only one unmapped port; give only the address, and map each "     \
+	"port like tcp/80:8080"
+
 static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 {
 	static const struct {
@@ -48,6 +52,12 @@ static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 		 "only one of --outbound and --no-outbound can be given"},
 		{"publish web tcp/80 --proxy localhost --unit a/b",
 		 "--unit: got 'a/b', expected the name of a systemd unit"},
+		{"publish web tcp/80 tcp/443 --proxy localhost:8080", ONE_PORT},
+		{"publish web tcp/80:81 --proxy [::1]:8080", ONE_PORT},
+		{"publish web udp/80-89 --proxy 127.0.0.1:8080", ONE_PORT},
+		{"publish web tcp/80 --proxy 127.0.0.1:0",
+		 "--proxy: got '127.0.0.1:0', expected an IP address such as 127.0.0.1 or "
+		 "127.0.0.1:8080"},
 		{"wait", "--converged is required"},
 		{"mesh init", "--region is required"},
 		{"mesh init --region a --region b -h", "--region can be given only once"},
