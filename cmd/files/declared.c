@@ -213,7 +213,7 @@ static void add_vip(struct read *r, const char *text)
 	struct ip_addr a;
 
 	if (model_vip_parse(text, &a) || !ip_is_unicast(&a)) {
-		wrong(r, "vip", text, "an IPv4 or IPv6 address, not loopback");
+		wrong(r, "vip", text, "shared, shared6, or an address other than loopback");
 		return;
 	}
 	if (ip_is_among(&a, s->vip, s->vip_count)) {

@@ -245,6 +245,8 @@ int ctl_args_filter(const struct ctl_args *a, struct model_filter *ret_filter, s
 	f.lease.duration_ms = a->lifetime * 1000;
 	memcpy(f.why, a->reason,
 	       sizeof(f.why) < sizeof(a->reason) ? sizeof(f.why) : sizeof(a->reason));
+	/* A repeated command is compared with the stored text. */
+	model_clean_text(f.why, strnlen(f.why, sizeof(f.why)));
 	memcpy(f.author, a->author, sizeof(f.author));
 	*ret_filter = f;
 	return 0;

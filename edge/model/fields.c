@@ -197,17 +197,31 @@ void model_pack_text(struct model_packer *p, const char *text)
 	msgpack_pack_str_with_body(&p->pk, text, strlen(text));
 }
 
+/* U+200C and U+200D occur in emoji and in Persian text, which stay readable without them. Older nodes refuse a record that has one. */
+#define JOINER_BYTES 3
+static bool starts_with_joiner(const char *text, size_t len)
+{
+	return len >= JOINER_BYTES &&
+	       (!memcmp(text, "\u200c", JOINER_BYTES) || !memcmp(text, "\u200d", JOINER_BYTES));
+}
+
 void model_clean_text(char *text, size_t len)
 {
-	size_t n;
+	size_t kept = 0, n;
 
 	for (size_t i = 0; i < len; i += n) {
 		n = log_printable_bytes(text + i, len - i, is_hidden);
-		if (n == 0) {
-			text[i] = '?';
+		if (n) {
+			memmove(text + kept, text + i, n);
+			kept += n;
+		} else if (starts_with_joiner(text + i, len - i)) {
+			n = JOINER_BYTES;
+		} else {
+			text[kept++] = '?';
 			n = 1;
 		}
 	}
+	memset(text + kept, 0, len - kept);
 }
 
 void model_pack_free_text(struct model_packer *p, const char *text, size_t cap)
@@ -219,7 +233,7 @@ void model_pack_free_text(struct model_packer *p, const char *text, size_t cap)
 		len = sizeof(out) - 1;
 	memcpy(out, text, len);
 	model_clean_text(out, len);
-	msgpack_pack_str_with_body(&p->pk, out, len);
+	msgpack_pack_str_with_body(&p->pk, out, strnlen(out, len));
 }
 
 void model_pack_bin(struct model_packer *p, const uint8_t *data, size_t len)

@@ -406,7 +406,7 @@ static inline bool model_filter_is_lease(const struct model_filter *f)
 {
 	return f->lease.owner[0] || f->lease.duration_ms;
 }
-/* In place, as records have it: each byte that belongs to nothing printable becomes '?'. */
+/* In place, as records have it: unprintable bytes become '?'. Joiners are removed, and zeros fill the end. */
 void model_clean_text(char *text, size_t len);
 /* "filter/SERVICE/PREFIX", * for every service. A lease has the key of its slot. */
 const char *model_filter_key(const struct model_filter *f, char buf[MODEL_KEY_MAX]);

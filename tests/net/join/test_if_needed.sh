@@ -40,7 +40,7 @@ dns=(service add dns --vip 198.51.100.53 --port udp/53)
 backend=(backend add dns 198.18.0.10:5353 --weight 20 --check tcp)
 ok 'service add changes once' changes_once two "${dns[@]}"
 ok 'backend add changes once' changes_once two "${backend[@]}"
-ok 'filter add changes once' changes_once two filter add deny 203.0.113.128/25 --service dns
+ok 'filter add changes once' changes_once two filter add deny 203.0.113.128/25 --service dns --why $'zero-width\xe2\x80\x8djoiner'
 ok 'publish changes once' changes_once two publish web tcp/80 --vip 198.51.100.80 --allow-closed
 ok 'the history has one entry for each' soon eval 'is "$(entries)" 4'
 before=$(on two edgectl export)

@@ -284,7 +284,8 @@ static void test_declared_when_good_then_the_models(void **state)
 		"[backend dns [fd00::5]:5353]\ncheck = dns:name=a.example\nweight = 20\n"
 		"quic-id = 0badcafe\nunit = named.service\nports = 53\n"
 		"[filter dns]\ndeny = 203.0.113.0/24 198.51.100.7\nwhy = \"too many\"\n"
-		"[filter]\nallow = 2001:db8::/32\nwhy = \"caf\xc3\xa9\xe2\x80\x8e\"\n";
+		"[filter]\nallow = 2001:db8::/32\n"
+		"why = \"caf\xe2\x80\x8d\xe2\x80\x8c\xc3\xa9\xe2\x80\x8e\"\n"; /* two joiners and a mark */
 	struct declared d;
 	char buf[MODEL_CHECK_TEXT_MAX];
 
@@ -327,7 +328,7 @@ static void test_declared_when_wrong_then_all_faults_with_their_lines(void **sta
 	static const char *const want[] = {
 		":1: x: got '1', want a [section] before the first key\n",
 		":2: service: got 'dns_1', want a name of 1 to 31 characters",
-		":4: vip: got '1.2.3', want an IPv4 or IPv6 address, not loopback\n",
+		":4: vip: got '1.2.3', want shared, shared6, or an address other than loopback\n",
 		":5: port: got 'http', want udp/PORT, tcp/PORT or a range",
 		":6: key: got 'colour', want vip, port, edge or a policy such as ",
 		":7: policy pps: got '0', want 1 to 1000000000 packets per second, or off\n",
