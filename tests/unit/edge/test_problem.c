@@ -257,7 +257,10 @@ static void put_problems(FILE *f)
 
 static void put_phrases(FILE *f)
 {
-	fputs("Each string in `problems` contains its problem's phrase, appended in brackets if "
+	fputs("Scripts should match the `id` in `problem_list`. This table is only for scripts "
+	      "that "
+	      "search the strings of `problems`.\n"
+	      "Each such string contains its problem's fixed phrase, appended in brackets if "
 	      "necessary. Another node's problem has `says:` in place of `reports:`.\n\n"
 	      "| id | phrase |\n|---|---|\n",
 	      f);
