@@ -25,7 +25,7 @@ named() {
 	grep -ohE '`edgectl [^`]*`' "${pages[@]}" | tr -d '`'
 	awk '/^ *```/ { code = !code; next } code' "${pages[@]}" | sed -nE 's/^ *([a-z]+-1# |\$ )?(edgectl .*)/\2/p'
 }
-mapfile -t commands < <(named | sed -E 's/ *#.*//; s/  .*//; s/ *$//' | grep -E '^edgectl (--json )?[a-z]+' | grep -vE '^edgectl (doctor|container|mesh (init|join|invite|endpoint|tokens|revoke|rekey|leave|remove))' |
+mapfile -t commands < <(named | sed -E 's/ *#.*//; s/  .*//; s/ *$//' | grep -E '^edgectl (--json )?[a-z]+' | grep -vE '^edgectl (doctor|container|mesh (init|join|invite|endpoint|tokens|revoke|rekey|leave|remove|return))' |
 	sed -E "s/--id ITEM/--id $CHANGE/; s/--guard 60s/--guard 8s/; s|NODE/dns/.*:5353|$BACKEND|; s/(NODE|PEER|node:X)/fra-2/; s/SERVICE/dns/; s/(SPEC|BACKEND|ITEM)/${BACKEND//\//\\/}/; s/REGION/nyc/; s/FILE(\.\.\.)?/all.edge/; s/www.example.com/www.lab/; s/ W$/ 50/; s/--kill fra-2/--kill node:fra-2/" | sort -u)
 ok 'the pages name commands' [ ${#commands[@]} -ge 50 ]
 
@@ -42,8 +42,9 @@ as_written() { # WORD...
 	(cd "$LAB_DIR" && timeout -s INT $limit_s "$EDGECTL" --socket "$LAB_DIR/fra-1/edged.sock" "$@")
 	rc=$?
 	case "$rc $*" in
-	0\ * | 124\ *--watch* | 124\ top | 124\ *--follow | 124\ capture\ *) return 0 ;;
+	0\ * | 124\ *--watch* | 124\ top* | 124\ *--follow | 124\ capture\ *) return 0 ;;
 	1\ status\ --check) return 0 ;; # something is wrong, and it says so
+	1\ trace\ udp\ 203.0.113.*) return 0 ;; # the page on filters has denied that source
 	2\ *) in_help "$@" ;;
 	*) return $rc ;;
 	esac
