@@ -28,7 +28,7 @@ void engine_close(struct engine *en); /* NULL is allowed */
 const char *engine_version(const struct engine *en);
 bool engine_is_podman(const struct engine *en);
 
-/* ret_json is a new reference. -ENOENT: status 404 | -EPROTO: another status | -EBADMSG: not JSON | -EIO: no reply */
+/* ret_json is a new reference. -ENOENT: status 404 | or another error of client_request() */
 int engine_get(struct engine *en, const char *path, int timeout_ms, json_t **ret_json,
 	       struct err *e);
 /* Passes on the events that have arrived. If none has since the last call, waits up to timeout_ms for one. -ECONNRESET: the stream has ended. */

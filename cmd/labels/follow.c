@@ -7,14 +7,11 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "cmd/discovery/report.h"
 #include "cmd/labels/inventory.h"
-#include "cmd/rpc/args.h"
-#include "cmd/rpc/client.h"
-#include "cmd/rpc/containers.h"
 #include "edge/base/clock.h"
 #include "edge/base/log.h"
 
-#define ANSWER_S 10	/* of edged */
 #define REST_FACTOR 3	/* the pause after a listing, in multiples of its duration */
 #define REST_MAX_MS 250 /* a new container waits no longer than this for its listing */
 /* An engine can send an event before its listing shows the change, so listings follow at doubling intervals. */
@@ -30,15 +27,6 @@ struct follower {
 		edged_error[CONTAINER_TEXT_MAX]; /* the last ones logged */
 };
 
-/* Remembers the text. */
-static bool is_news(char last[CONTAINER_TEXT_MAX], const char *text)
-{
-	bool is_new = strcmp(last, text) != 0;
-
-	snprintf(last, CONTAINER_TEXT_MAX, "%s", text);
-	return is_new;
-}
-
 static uint64_t earlier(uint64_t a_ms, uint64_t b_ms)
 {
 	return a_ms < b_ms ? a_ms : b_ms;
@@ -49,25 +37,10 @@ static uint64_t earlier(uint64_t a_ms, uint64_t b_ms)
 /* Returns 1 if edged wants the report again soon, because a service or bridge may still appear. */
 static int call_edged(const char *control, const struct container_report *report, struct err *e)
 {
-	struct ctl_args args = {.has = CTL_BIT(items)};
-	msgpack_sbuffer items;
-	struct ctl_client *client;
-	const msgpack_object *r;
-	int rc = ctl_connect_for(control, ANSWER_S, &client, e);
+	json_t *result = discovery_report(control, report, e);
+	int rc = result ? json_integer_value(json_object_get(result, "refused")) > 0 : -EIO;
 
-	if (rc)
-		return rc;
-	msgpack_sbuffer_init(&items);
-	ctl_containers_pack(report, &items);
-	args.items = (struct ctl_value){(const uint8_t *)items.data, items.size};
-	rc = ectl_call(client, CTL_CONTAINERS_METHOD, &args, &r, e) ? -EIO : 0;
-	if (!rc)
-
-		rc = r->type == MSGPACK_OBJECT_MAP && r->via.map.size &&
-		     r->via.map.ptr[0].val.type == MSGPACK_OBJECT_POSITIVE_INTEGER &&
-		     r->via.map.ptr[0].val.via.u64;
-	msgpack_sbuffer_destroy(&items);
-	ctl_disconnect(client);
+	json_decref(result);
 	return rc;
 }
 
@@ -82,7 +55,7 @@ static void report(struct follower *f, enum container_outcome outcome, const cha
 	if (!rc)
 		rc = call_edged(f->cfg->control, &r, &e);
 	free(r.entry);
-	if (is_news(f->edged_error, rc < 0 ? e.text : "") && rc < 0)
+	if (discovery_is_news(f->edged_error, rc < 0 ? e.text : "") && rc < 0)
 		labels_log("warn", "report_failed", "socket=%s why=\"%s\"", r.socket, e.text);
 	f->inventory.needs_report = false;
 	f->report_due_ms = clock_ms(CLOCK_MONOTONIC) + (rc ? FOLLOW_RETRY_MS : CONTAINER_REPORT_MS);
@@ -197,7 +170,7 @@ void follow_engine(const struct follow_config *cfg)
 
 		follow_connection(&f, &e);
 		is_absent = e.code == -ENXIO && cfg->is_optional;
-		is_new = is_news(f.engine_error, e.text);
+		is_new = discovery_is_news(f.engine_error, e.text);
 		if (is_new)
 			labels_log(is_absent ? "info" : "warn", "engine_failed",
 				   "socket=%s why=\"%s\"", cfg->socket, e.text);

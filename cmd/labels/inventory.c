@@ -36,7 +36,7 @@ struct known {
 	bool is_listed, has_listed_health;
 
 	struct listed_details details;
-	char watch[CONTAINER_WATCH_MAX]; /* "": it has no process */
+	char watch[MODEL_WATCH_MAX]; /* "": it has no process */
 	bool needs_inspection;
 	bool is_unknown;	       /* the inspection has failed, or is still to come */
 	uint64_t signal_boot_ms[NSIG]; /* when each signal was last sent; 0 = never, or handled */
@@ -82,7 +82,7 @@ static void set_process(struct known *k, const char *watch, uint64_t asked_boot_
 {
 	if (!strcmp(k->watch, watch))
 		return;
-	snprintf(k->watch, sizeof(k->watch), "%.*s", CONTAINER_WATCH_MAX - 1, watch);
+	snprintf(k->watch, sizeof(k->watch), "%.*s", MODEL_WATCH_MAX - 1, watch);
 	k->found_ms = clock_ms(CLOCK_MONOTONIC);
 	k->asked_boot_ms = asked_boot_ms;
 	k->started_boot_ms =

@@ -14,43 +14,6 @@
 #define SHORT_ID 12
 #define NETWORKS_TEXT 80
 
-/* Estimates what jansson allocates for a document, which can be 80 times its length. */
-static size_t parsed_bytes(const char *text, size_t len)
-{
-	static const uint8_t cost[256] = {['{'] = 224, ['['] = 128, [':'] = 80, [','] = 96};
-	bool is_string = false;
-	size_t bytes = len;
-
-	for (size_t i = 0; i < len; i++) {
-		bytes += is_string ? 0 : cost[(uint8_t)text[i]];
-		is_string ^= text[i] == '"';
-		i += text[i] == '\\';
-	}
-	return bytes;
-}
-
-json_t *listing_parse(char *text, size_t len, struct err *e)
-{
-	char *end = text + len;
-	json_error_t error;
-	json_t *all;
-
-	if (parsed_bytes(text, len) > LISTING_PARSED_MAX) {
-		err_set(e, -EBADMSG, "its reply needs more than %u MiB of memory",
-			LISTING_PARSED_MAX >> 20);
-		return NULL;
-	}
-	for (char *at = text; end - at >= 6 && (at = memchr(at, '\\', (size_t)(end - at - 5)));
-	     at += 2)
-		if (!memcmp(at, "\\u0000", 6))
-			at[5] = '1';
-	/* Podman sends limits that do not fit a signed integer. */
-	all = json_loadb(text, len, JSON_DECODE_INT_AS_REAL, &error);
-	if (!all)
-		err_set(e, -EBADMSG, "its reply is not JSON: %.120s", error.text);
-	return all;
-}
-
 /* An id becomes part of a URL. */
 static bool read_id(const char *text, char ret_id[LISTING_ID_MAX])
 {

@@ -13,10 +13,6 @@
  * MemoryMax in packaging/edgelabels.service. */
 #define LISTING_PARSED_MAX (96u << 20)
 
-/* Returns a new reference, or NULL with e set. Changes the text in place: an escaped NUL becomes another control character, so that
- * one container's label cannot make the whole document unreadable. */
-json_t *listing_parse(char *text, size_t len, struct err *e);
-
 /* Engines may list a gateway also on an internal network. This deletes those gateways from a listing, by the reply to /networks. */
 void listing_drop_internal(json_t *listing, json_t *networks);
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/discovery/parse.h"
 #include "cmd/labels/listing.h"
 #include "cmd/rpc/containers.h"
 
@@ -51,7 +52,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	if (!text)
 		return 0;
-	json = listing_parse(memcpy(text, data, size), size, NULL);
+	json = discovery_parse(memcpy(text, data, size), size, LISTING_PARSED_MAX, NULL);
 	listing_drop_internal(json, json);
 	listing_share_networks(json);
 	json_array_foreach(json, i, item)

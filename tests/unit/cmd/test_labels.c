@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "cmd/config/conf.h"
+#include "cmd/discovery/parse.h"
 #include "cmd/labels/listing.h"
 #include "cmd/rpc/containers.h"
 
@@ -33,7 +34,7 @@ __attribute__((format(printf, 1, 2))) static json_t *parse(const char *fmt, ...)
 	va_end(ap);
 	for (char *quote = text; (quote = strchr(quote, '\''));)
 		*quote = '"';
-	json = listing_parse(text, strlen(text), &e);
+	json = discovery_parse(text, strlen(text), LISTING_PARSED_MAX, &e);
 	if (!json)
 		fail_msg("%s: %s", text, e.text);
 	return json;
