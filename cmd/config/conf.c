@@ -276,7 +276,7 @@ static int parse_address(struct conf *c, const struct key *k, const char *value)
 
 	if (ip_parse(value, &a) || !ip_is_unicast(&a))
 		return -EINVAL;
-	if (c->mesh_addr_count == 1 && ip_is_v4(&a) == ip_is_v4(&c->mesh_addr[0]))
+	if (*(size_t *)field(c, k->count_at) == 1 && ip_is_v4(&a) == ip_is_v4(field(c, k->at)))
 		return -EINVAL;
 	return append(c, k, sizeof(c->mesh_addr) / sizeof(c->mesh_addr[0]), &a, sizeof(a));
 }
@@ -352,6 +352,32 @@ bool conf_allow_is_valid(const char *value)
 	return !parse_allow(NULL, NULL, value);
 }
 
+static int parse_pairs(struct conf *c, const struct key *k, const char *value)
+{
+	char copy[FILES_LINE_MAX + 1], *save = NULL;
+	int rc = -EINVAL;
+
+	if (copy_text(copy, sizeof(copy), value))
+		return -EINVAL;
+	for (char *w = strtok_r(copy, " \t,", &save); w; w = strtok_r(NULL, " \t,", &save)) {
+		size_t len = strspn(w, "abcdefghijklmnopqrstuvwxyz0123456789-*");
+		char item[CONF_TEXT_MAX] = {0}, service[MODEL_NAME_MAX];
+
+		if (!len || w[len] != '/' || !read_allowed(w + len + 1, service) ||
+		    copy_text(item, sizeof(item), w))
+			return -EINVAL;
+		rc = append(c, k, CONF_ALLOW_MAX, item, sizeof(item));
+		if (rc)
+			return rc;
+	}
+	return rc;
+}
+
+static int parse_https(struct conf *c, const struct key *k, const char *value)
+{
+	return strncmp(value, "https://", strlen("https://")) ? -EINVAL : parse_text(c, k, value);
+}
+
 static int parse_engine(struct conf *c, const struct key *k, const char *value)
 {
 	char item[CONF_TEXT_MAX] = {0};
@@ -388,6 +414,7 @@ static int parse_writers(struct conf *c, const struct key *k, const char *value)
 /* ---- the table */
 
 #define WANT_NAME "a name of 1 to 31 characters (a-z, 0-9 and inner hyphens)"
+#define SERVICE_ACCOUNT "/var/run/secrets/kubernetes.io/serviceaccount/"
 #define WANT_PATH "an absolute path of at most 107 bytes"
 #define WANT_PATTERN "an interface name or pattern (eth0, br*) of at most 31 bytes"
 #define WANT_ENDPOINT "ADDRESS:PORT, or [ADDRESS]:PORT for IPv6"
@@ -446,6 +473,15 @@ const struct key conf_keys[] = {
 	{"containers", "allow", LIST(container_allow, container_allow_count), .parse = parse_allow,
 	 .want = "service names separated by spaces or commas, in which * matches any characters"},
 	{"containers", "engine", LIST(container_socket, container_socket_count), .parse = parse_engine, .want = WANT_PATH},
+	{"kubernetes", "allow", LIST(kube.allow, kube.allow_count), .parse = parse_pairs,
+	 .want = "NAMESPACE/SERVICE pairs separated by spaces or commas, in which * matches any characters"},
+	{"kubernetes", "class", 0, parse_text, AT(kube.class), .max = CONF_TEXT_MAX, .want = "a loadBalancerClass", .def = "edge"},
+	{"kubernetes", "node", 0, parse_text, AT(kube.node), .max = 254, .want = "this node's name in Kubernetes"},
+	{"kubernetes", "address", LIST(kube.address, kube.address_count), .parse = parse_address,
+	 .want = "an address of this node that has node ports (at most one per family)"},
+	{"kubernetes", "api", 0, parse_https, AT(kube.api), .max = 256, .want = "a URL such as https://10.0.0.1:6443"},
+	{"kubernetes", "token_file", 0, parse_path, AT(kube.token_file), .want = WANT_PATH, .def = SERVICE_ACCOUNT "token"},
+	{"kubernetes", "ca_file", 0, parse_path, AT(kube.ca_file), .want = WANT_PATH, .def = SERVICE_ACCOUNT "ca.crt"},
 	{"regions", "mode", KEY_LAST_COUNTS, parse_switch, AT(has_summaries), .on = "summaries", .want = "flat or summaries", .def = "flat"},
 	{"regions", "order", LIST(order, order_count), .parse = parse_regions,
 	 .want = "region names separated by spaces, nearest first"},

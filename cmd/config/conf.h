@@ -85,6 +85,16 @@ struct conf {
 	size_t container_allow_count;
 	char container_socket[CONF_ENGINES_MAX][CONF_TEXT_MAX]; /* none: Docker's and Podman's */
 	size_t container_socket_count;
+	struct conf_kubernetes {
+		char allow[CONF_ALLOW_MAX]
+			  [CONF_TEXT_MAX]; /* NAMESPACE/SERVICE; none: discovery is off */
+		size_t allow_count;
+		char class[CONF_TEXT_MAX], node[256]; /* node: "" = the host name */
+		struct ip_addr address[2];	      /* none: the main addresses */
+		size_t address_count;
+		char api[256]; /* "" = that of the pod */
+		char token_file[CONF_TEXT_MAX], ca_file[CONF_TEXT_MAX];
+	} kube;
 	char order[ROUTE_REGIONS_MAX][MODEL_NAME_MAX];
 	size_t order_count;
 	bool has_summaries; /* [regions] mode */

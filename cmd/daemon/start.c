@@ -226,6 +226,7 @@ static int open_agent(struct daemon *d, struct err *e)
 				 .seed_count = c->seed_count,
 				 .has_regions = c->has_summaries,
 				 .has_containers = c->container_allow_count > 0,
+				 .has_kubernetes = c->kube.allow_count > 0,
 				 .has_lost_records = d->has_lost_records,
 				 .last_generation = d->last_generation,
 				 .fwd_socket = has_forwarder(c) ? c->fwd_socket : NULL,

@@ -243,7 +243,9 @@ static void show_one(const msgpack_object *r)
 	if (ectl_text(b, "tied_to", text)[0])
 		ectl_line("tied to   container %s", text);
 	if (ectl_text(b, "container", text)[0])
-		ectl_line("source    the labels of container %s", text);
+		ectl_line("source    %s %s",
+			  strchr(text, '/') ? "Kubernetes Service" : "the labels of container",
+			  text);
 	if (ectl_bool(b, "is_from_file"))
 		ectl_line("source    a file in services.d on its node");
 	if (!strcmp(ectl_text(b, "cause", text), "others"))

@@ -7,8 +7,10 @@
 
 #include "edge/health/process_watch.h"
 #include "edge/model/fields.h"
+#include "edge/model/ports.h"
 
 #define REPORT_FIELDS 4
+#define KUBERNETES "kubernetes"
 #define FIXED_FIELDS                                                                               \
 	17 /* of an entry; its limits and switches follow in the order of their table */
 #define ENTRY_FIELDS                                                                               \
@@ -42,12 +44,14 @@ static void pack_bool(msgpack_packer *pk, bool value)
 		msgpack_pack_false(pk);
 }
 
-static void pack_entry(msgpack_packer *pk, const struct container_entry *en)
+static void pack_entry(msgpack_packer *pk, const struct container_entry *en, bool is_kubernetes)
 {
 	char check[MODEL_CHECK_TEXT_MAX];
 	size_t fields = count_fields(en);
 
-	msgpack_pack_array(pk, fields);
+	msgpack_pack_array(pk, fields + is_kubernetes);
+	if (is_kubernetes)
+		pack_bool(pk, en->settings.intake.is_terminating);
 	pack_text(pk, en->container.name);
 	msgpack_pack_uint8(pk, en->container.health);
 	pack_bool(pk, en->container.is_stopping);
@@ -83,13 +87,15 @@ void ctl_containers_pack(const struct container_report *report, msgpack_sbuffer 
 	msgpack_packer pk;
 
 	msgpack_packer_init(&pk, out, msgpack_sbuffer_write);
-	msgpack_pack_array(&pk, REPORT_FIELDS);
+	msgpack_pack_array(&pk, REPORT_FIELDS + (size_t)report->is_kubernetes);
+	if (report->is_kubernetes)
+		pack_text(&pk, KUBERNETES);
 	pack_text(&pk, report->socket);
 	msgpack_pack_uint8(&pk, report->outcome);
 	pack_text(&pk, report->error);
 	msgpack_pack_array(&pk, report->count);
 	for (size_t i = 0; i < report->count; i++)
-		pack_entry(&pk, &report->entry[i]);
+		pack_entry(&pk, &report->entry[i], report->is_kubernetes);
 }
 
 static int read_printable(struct mp_reader *r, char *ret_text, size_t cap)
@@ -101,12 +107,17 @@ static int read_printable(struct mp_reader *r, char *ret_text, size_t cap)
 }
 
 /* Labels never run a program and watch only a process, whatever the sender has let through. */
-static bool is_allowed(const struct container_entry *en)
+static bool is_allowed(const struct container_entry *en, bool is_kubernetes)
 {
+	bool is_process = !strncmp(en->watch, "pid:", 4) && !watch_check(en->watch, NULL);
+	bool is_service = !strncmp(en->watch, NODE_PORTS_WATCH, strlen(NODE_PORTS_WATCH)) &&
+			  !en->port && !en->settings.is_outbound;
+
 	if (!en->service[0])
 		return true;
 	return !model_name_check(en->service) && en->settings.check.kind != MODEL_CHECK_EXEC &&
-	       !strncmp(en->watch, "pid:", 4) && !watch_check(en->watch, NULL) &&
+	       (is_kubernetes ? is_service : is_process) &&
+	       model_is_node_port(&en->port_map) == is_kubernetes &&
 	       !en->settings.ports.lo == !en->settings.ports.hi &&
 	       en->settings.ports.lo <= en->settings.ports.hi;
 }
@@ -128,18 +139,19 @@ static int read_appended(struct mp_reader *r, size_t count, struct model_backend
 	return count ? -EBADMSG : 0;
 }
 
-static int read_entry(struct mp_reader *r, struct container_entry *en)
+static int read_entry(struct mp_reader *r, struct container_entry *en, bool is_kubernetes)
 {
 	char check[MODEL_CHECK_TEXT_MAX];
 	struct err why;
 	size_t fields;
 
-	if (mp_read_array(r, UINT8_MAX, &fields) || fields < ENTRY_FIELDS ||
+	if (mp_read_array(r, UINT8_MAX, &fields) || fields < ENTRY_FIELDS + (size_t)is_kubernetes ||
+	    (is_kubernetes && mp_read_bool(r, &en->settings.intake.is_terminating)) ||
 	    read_printable(r, en->container.name, sizeof(en->container.name)) ||
 	    model_read_u8(r, MODEL_CONTAINER_STARTING, &en->container.health) ||
 	    mp_read_bool(r, &en->container.is_stopping) ||
 	    model_read_u8(r, UINT8_MAX, &en->stop_count) ||
-	    mp_read_text(r, en->watch, sizeof(en->watch)) ||
+	    read_printable(r, en->watch, sizeof(en->watch)) ||
 	    read_printable(r, en->problem, sizeof(en->problem)) || mp_read_bool(r, &en->is_kept) ||
 	    mp_read_bool(r, &en->is_waiting) || mp_read_text(r, en->service, sizeof(en->service)) ||
 	    mp_read_bytes(r, en->addr[0].b, sizeof(en->addr[0].b)) ||
@@ -150,10 +162,10 @@ static int read_entry(struct mp_reader *r, struct container_entry *en)
 	    model_read_u16(r, UINT16_MAX, &en->settings.ports.hi) ||
 	    mp_read_text(r, check, sizeof(check)) ||
 	    model_check_parse(check[0] ? check : "none", &en->settings.check, &why) ||
-	    read_appended(r, fields - FIXED_FIELDS, &en->settings))
+	    read_appended(r, fields - FIXED_FIELDS - is_kubernetes, &en->settings))
 		return -EBADMSG;
 	en->settings.declines_check = !check[0];
-	return en->container.name[0] && is_allowed(en) ? 0 : -EBADMSG;
+	return en->container.name[0] && is_allowed(en, is_kubernetes) ? 0 : -EBADMSG;
 }
 
 int ctl_containers_read(const uint8_t *buf, size_t len, struct container_report *ret_report,
@@ -161,10 +173,15 @@ int ctl_containers_read(const uint8_t *buf, size_t len, struct container_report 
 {
 	struct container_report report = {0};
 	struct mp_reader r;
-	size_t fields;
+	char kind[sizeof(KUBERNETES)];
+	size_t fields = 0;
 
 	mp_reader_init(&r, buf, len);
-	if (mp_read_array(&r, REPORT_FIELDS, &fields) || fields != REPORT_FIELDS ||
+	report.is_kubernetes =
+		!mp_read_array(&r, REPORT_FIELDS + 1, &fields) && fields > REPORT_FIELDS;
+	if (fields < REPORT_FIELDS ||
+	    (report.is_kubernetes &&
+	     (mp_read_text(&r, kind, sizeof(kind)) || strcmp(kind, KUBERNETES) != 0)) ||
 	    read_printable(&r, report.socket, sizeof(report.socket)) ||
 	    model_read_u8(&r, CONTAINER_OUTCOMES - 1, &report.outcome) ||
 	    read_printable(&r, report.error, sizeof(report.error)) ||
@@ -178,7 +195,7 @@ int ctl_containers_read(const uint8_t *buf, size_t len, struct container_report 
 	if (!report.entry)
 		return err_set(e, -ENOMEM, "out of memory");
 	for (size_t i = 0; i < report.count; i++) {
-		if (read_entry(&r, &report.entry[i])) {
+		if (read_entry(&r, &report.entry[i], report.is_kubernetes)) {
 			free(report.entry);
 			return err_set(e, -EINVAL, "containers report: entry %zu is not valid", i);
 		}

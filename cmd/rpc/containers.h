@@ -2,7 +2,7 @@
 /* cmd/rpc/containers.h - the parameter `items` of the method containers.report. Pure.
  *
  * Layout    [socket, outcome, error, [entry...]]; an entry is an array of the fields of struct container_entry. Later releases
- *           may append settings to an entry.
+ *           may append settings to an entry. A report of edgekube begins with "kubernetes", and its entries with is_terminating.
  */
 #ifndef CMD_RPC_CONTAINERS_H
 #define CMD_RPC_CONTAINERS_H

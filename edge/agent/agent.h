@@ -69,6 +69,7 @@ struct agent_config {
 	struct check_pool_config checks;
 	bool has_regions;	  /* of other regions there are summaries; the core has it too */
 	bool has_containers;	  /* edgelabels reports labelled containers */
+	bool has_kubernetes;	  /* edgekube reports Services */
 	uint64_t last_generation; /* of the run before this one */
 	bool has_lost_records;	  /* the store is new, the node is not; the core knows it too */
 	bool is_restored;      /* it has also lost the file `machine`, which `mesh leave` keeps */

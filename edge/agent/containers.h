@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/agent/containers.h - backends that come from the labels of containers.
+/* edge/agent/containers.h - backends that come from the labels of containers, or from Kubernetes Services.
  *
  * A report is the whole set of one engine, and changes only that engine's backends. Each entry succeeds or fails alone.
  * A backend belongs to one process: a container that has restarted, or has taken over an address, gets a new backend.
@@ -10,13 +10,16 @@
 
 #include "edge/agent/agent.h"
 #include "edge/model/container.h"
+#include "edge/model/problem.h"
 
-#define AGENT_ENGINES_MAX 4
+#define AGENT_ENGINES_MAX 5				 /* those of edgelabels, and Kubernetes */
 #define AGENT_ENGINE_SILENT_MS (6 * CONTAINER_REPORT_MS) /* a report is forgotten after this time */
 
 /* ret_refused: the entries that a later report may add, if their service or bridge has appeared by then.
+ * ret_problems is valid until the loop runs again.
  * -EPERM: discovery is off in the configuration | -ENOSPC: too many engines | -ENOMEM */
 int agent_containers_report(struct agent *a, const struct container_report *report,
-			    size_t *ret_refused, struct err *e);
+			    size_t *ret_refused, const struct problem_list **ret_problems,
+			    struct err *e);
 
 #endif

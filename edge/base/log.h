@@ -23,6 +23,7 @@ __attribute__((format(printf, 4, 5))) void module_log(const char *module, const 
 #define edged_log(...) module_log("edged", __VA_ARGS__)
 #define monitor_log(...) module_log("monitor", __VA_ARGS__)
 #define labels_log(...) module_log("edgelabels", __VA_ARGS__)
+#define kube_log(...) module_log("edgekube", __VA_ARGS__)
 /* For a library that passes its events to a callback. */
 __attribute__((format(printf, 4, 0))) void
 module_vlog(const char *level, const char *module, const char *event, const char *fmt, va_list ap);

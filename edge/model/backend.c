@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "edge/model/fields.h"
+#include "edge/model/ports.h"
 #include "edge/model/settings.h"
 #include "gossip/base/hash.h"
 
@@ -110,7 +111,7 @@ void model_port_map_pack(msgpack_packer *pk, const struct model_port_map *m)
 		count++;
 	msgpack_pack_array(pk, 2 * count);
 	for (size_t i = 0; i < count; i++) {
-		msgpack_pack_uint16(pk, m->pair[i].from);
+		msgpack_pack_uint32(pk, (uint32_t)m->pair[i].l4_proto << 16 | m->pair[i].from);
 		msgpack_pack_uint16(pk, m->pair[i].to);
 	}
 }
@@ -122,10 +123,16 @@ int model_port_map_read(struct mp_reader *r, void *map)
 
 	if (mp_read_array(r, 2 * (size_t)MODEL_PORTS_MAX, &count) || count % 2)
 		return -EBADMSG;
-	for (struct model_port_pair *p = m->pair; p < m->pair + count / 2; p++)
-		if (model_read_u16(r, UINT16_MAX, &p->from) ||
-		    model_read_u16(r, UINT16_MAX, &p->to) || !p->from || !p->to)
+	for (struct model_port_pair *p = m->pair; p < m->pair + count / 2; p++) {
+		uint32_t from;
+
+		if (model_read_u32(r, 0xffffff, &from) || model_read_u16(r, UINT16_MAX, &p->to))
 			return -EBADMSG;
+		p->from = (uint16_t)from;
+		p->l4_proto = (uint16_t)(from >> 16);
+		if (!p->from || !p->to || !p->l4_proto != !m->pair->l4_proto)
+			return -EBADMSG;
+	}
 	return 0;
 }
 
@@ -141,6 +148,7 @@ static uint32_t check_hash(const struct model_check *c)
 int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap)
 {
 	struct model_packer p;
+	bool has_node_ports = model_is_node_port(&b->port_map);
 	size_t plain_count = 0;
 
 	if (model_backend_rules(b))
@@ -153,8 +161,8 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 				 b->is_any_container + b->is_portless + (b->weight_order != 0) +
 				 (b->label_weight != 0) + b->is_outbound +
 				 2u * (b->container_id != 0) + 2u * (b->proxy[0] != 0) +
-				 b->intake.is_standby + b->inherits_check + b->declines_check +
-				 plain_count);
+				 has_node_ports + b->intake.is_terminating + b->intake.is_standby +
+				 b->inherits_check + b->declines_check + plain_count);
 	model_pack_key_text(&p, "s", b->service);
 	model_pack_key_addr(&p, "a", &b->addr);
 	model_pack_key_uint(&p, "p", b->port);
@@ -166,8 +174,15 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 	}
 	if (b->is_portless) {
 		model_pack_text(&p, "m");
+		model_port_map_pack(&p.pk,
+				    has_node_ports ? &(struct model_port_map){0} : &b->port_map);
+	}
+	if (has_node_ports) { /* an older release would refuse them under "m" */
+		model_pack_text(&p, "np");
 		model_port_map_pack(&p.pk, &b->port_map);
 	}
+	if (b->intake.is_terminating)
+		model_pack_key_bool(&p, "tm", true);
 	if (b->weight_order)
 		model_pack_key_uint(&p, "wo", b->weight_order);
 	if (b->quic_id)
@@ -228,6 +243,8 @@ int model_backend_decode(const uint8_t *buf, size_t len, struct model_backend *r
 		MODEL_UINT("l", b.ports.lo, UINT16_MAX),
 		MODEL_UINT("h", b.ports.hi, UINT16_MAX),
 		MODEL_OTHER("m", b.port_map, model_port_map_read, .seen = &b.is_portless),
+		MODEL_OTHER("np", b.port_map, model_port_map_read),
+		MODEL_BOOL("tm", b.intake.is_terminating),
 		MODEL_UINT("wo", b.weight_order, UINT32_MAX),
 		MODEL_UINT("q", b.quic_id, UINT32_MAX),
 		MODEL_FREE_TEXT("o", b.watch),

@@ -1,20 +1,35 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/model/container.h - what edgelabels reports to edged about the containers of one engine. Types only. */
+/* edge/model/container.h - what edgelabels reports to edged about the containers of one engine, and edgekube about the Services of
+ * a Kubernetes cluster. Types only. */
 #ifndef EDGE_MODEL_CONTAINER_H
 #define EDGE_MODEL_CONTAINER_H
+
+#include <string.h>
 
 #include "edge/model/settings.h"
 
 #define CONTAINER_ENTRIES_MAX 8192 /* in one report; half of a node's backend slots */
 #define CONTAINER_SOCKET_MAX 108
-#define CONTAINER_WATCH_MAX 40 /* "pid:N:START" */
 #define CONTAINER_TEXT_MAX 200
 #define CONTAINER_REPORT_MS 5000 /* edgelabels repeats its report at least this often */
+
+/* The watch of node ports is "service:PORT:ID:NAMESPACE/NAME". PORT is the Service's healthCheckNodePort or 0, and ID stands for its
+ * uid. The names are cut to these lengths. */
+#define NODE_PORTS_WATCH "service:"
+#define NODE_PORTS_NAMESPACE_MAX 28
+#define NODE_PORTS_NAME_MAX 40
+#define NODE_PORTS_REPORT_MS 2000 /* edgekube repeats its report at least this often */
+
+/* What declares a backend, by its name. Only the name of a Service has a slash. */
+static inline const char *container_kind(const char *name)
+{
+	return strchr(name, '/') ? "Kubernetes Service" : "container";
+}
 
 /* One service that a container asks to join. An entry without a service only carries a problem, or is_kept. */
 struct container_entry {
 	struct model_container container; /* edged fills in `engine` */
-	char watch[CONTAINER_WATCH_MAX]; /* its first process: a restarted container is a new one */
+	char watch[MODEL_WATCH_MAX]; /* its first process: a restarted container is a new one */
 	char problem[CONTAINER_TEXT_MAX]; /* "" = none */
 	bool is_kept;			  /* the backends that it already has stay */
 	bool is_waiting;		  /* it is not ready: it gets no new backend yet */
@@ -37,6 +52,7 @@ struct container_report {
 	char socket[CONTAINER_SOCKET_MAX]; /* identifies the engine */
 	uint8_t outcome;		   /* enum container_outcome */
 	char error[CONTAINER_TEXT_MAX];	   /* unless it is CONTAINER_LISTED */
+	bool is_kubernetes;
 	struct container_entry *entry;
 	size_t count;
 };

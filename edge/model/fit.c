@@ -28,6 +28,10 @@ static int check_part(const struct model_service *s, const struct model_backend 
 {
 	struct model_ports l = model_backend_ports(b, s);
 
+	if (l.lacking.l4_proto)
+		return err_set(
+			e, -EINVAL, "service %s has %s, but Kubernetes Service %s has no such port",
+			s->name, model_port_text(&l.lacking, (char[24]){0}), b->container.name);
 	if (l.has_overflow)
 		return err_set(e, -EINVAL,
 			       "port %u: the ports of service %s would map to ports above 65535; "

@@ -115,9 +115,10 @@ struct model_port {
 	struct ip_port_range ports;
 	uint16_t to; /* the backend port of ports.lo, 0 = the same port; edge/model/ports.h */
 };
-struct model_port_map { /* for both protocols; the first zero ends the list */
+struct model_port_map { /* the first zero ends the list */
 	struct model_port_pair {
 		uint16_t from, to;
+		uint16_t l4_proto; /* of a Kubernetes node port; a label's pair has 0, for both */
 	} pair[MODEL_PORTS_MAX];
 };
 
@@ -255,6 +256,7 @@ struct model_intake {
 	uint32_t max_conns;	   /* open at once; 0 = no limit */
 	uint32_t max_client_conns; /* likewise, from one client address */
 	bool is_standby;	   /* only while no ordinary backend of its region is usable */
+	bool is_terminating; /* it is draining, but gets new flows if no other backend is usable */
 };
 
 struct model_backend {

@@ -35,15 +35,18 @@ static int compare_ports(const void *x, const void *y)
 	return a->l4_proto != b->l4_proto ? a->l4_proto - b->l4_proto : a->ports.lo - b->ports.lo;
 }
 
-/* The backend port for `port`, which is the first that the backend takes of the range p. */
+/* The backend port for `port`, which is the first that the backend takes of the range p. 0: it has no such node port. */
 static int backend_port(const struct model_backend *b, const struct model_service *s,
 			const struct model_port *p, uint16_t port)
 {
 	if (!b->is_portless)
 		return b->port + port - (b->ports.lo ? b->ports.lo : model_service_port_lo(s));
 	for (size_t i = 0; i < MODEL_PORTS_MAX && b->port_map.pair[i].from; i++)
-		if (b->port_map.pair[i].from == port)
+		if (b->port_map.pair[i].from == port &&
+		    (b->port_map.pair[i].l4_proto ?: p->l4_proto) == p->l4_proto)
 			return b->port_map.pair[i].to;
+	if (model_is_node_port(&b->port_map))
+		return 0;
 	/* For a proxied backend, the mapping applies to its target. */
 	return b->proxy[0] ? port : model_port_target(p).lo + port - p->ports.lo;
 }
@@ -59,7 +62,9 @@ struct model_ports model_backend_ports(const struct model_backend *b, const stru
 
 		if (lo > hi)
 			continue;
-		if (to + hi - lo > UINT16_MAX)
+		if (model_is_node_port(&b->port_map) && (!to || lo < hi))
+			l.lacking = (struct model_port){p->l4_proto, {lo, hi}, 0};
+		if (l.lacking.l4_proto || to + hi - lo > UINT16_MAX)
 			l.has_overflow = true;
 		else
 			l.port[l.count++] =

@@ -12,11 +12,17 @@
 struct model_ports {
 	struct model_port port[MODEL_PORTS_MAX]; /* TCP first, then ascending; `to` is never 0 */
 	size_t count;
-	bool has_overflow; /* a range is left out, because it would end above 65535 */
+	bool has_overflow; /* a range is left out, because it would end above 65535 or is `lacking` */
+	struct model_port lacking; /* a port without a node port; zero = none */
 };
 /* The service's ports that the backend takes, each with its backend port. */
 struct model_ports model_backend_ports(const struct model_backend *b,
 				       const struct model_service *s);
+/* The backend is the node ports of a Kubernetes Service. No other port of its host may be reached. */
+static inline bool model_is_node_port(const struct model_port_map *m)
+{
+	return m->pair[0].l4_proto;
+}
 struct ip_port_range model_port_target(const struct model_port *p); /* the backend's side */
 
 struct model_port_move {

@@ -153,7 +153,13 @@
 	  "Start Docker, or run `systemctl enable --now podman.socket` for Podman.") \
 	X(DISCOVERY_SILENT, "discovery_silent", WARNING, NONE, "", \
 	  "Discovery by labels is on, but edgelabels has not reported for 30 s.", \
-	  "Run `systemctl status edgelabels` on {node}.")
+	  "Run `systemctl status edgelabels` on {node}.") \
+	X(KUBERNETES_REFUSED, "kubernetes_service_refused", WARNING, NONE, "", \
+	  "A Kubernetes Service has pods on this node, but edge cannot serve it as it is declared.", \
+	  "Correct the Service. `kubectl describe service` shows the same reason.") \
+	X(KUBERNETES_UNKNOWN, "kubernetes_unreachable", WARNING, NONE, "", \
+	  "edgekube has not reported for 30 s, or has no complete list from the API server. The backends stay as they are.", \
+	  "Check the API server, and read the log of edgekube on {node}.")
 
 #define PROBLEMS_OF_NODES(X) \
 	X(NODE_HEADLESS, "node_headless", WARNING, NONE, "edged is silent there, its forwarder goes on", \

@@ -248,7 +248,8 @@ static void pack_way(const struct making *m, struct model_packer *p, const struc
 	bool is_checked = b->check.kind != MODEL_CHECK_NONE;
 	uint32_t flags = (uint32_t)c->b->health | (is_checked ? SUMMARY_CHECKED : 0) |
 			 (b->is_draining ? SUMMARY_DRAINING : 0) |
-			 (b->is_portless ? SUMMARY_PORTLESS : 0);
+			 (b->is_portless ? SUMMARY_PORTLESS : 0) |
+			 (b->intake.is_terminating ? SUMMARY_TERMINATING : 0);
 
 	if (b->intake.is_standby)
 		flags |= SUMMARY_STANDBY | SUMMARY_DRAINING | (b->is_draining ? 0 : SUMMARY_READY);

@@ -77,7 +77,7 @@ struct summary_way {
 	struct model_load load;
 	struct model_comparison comparison;
 	uint8_t health; /* enum model_health_state */
-	bool is_checked, is_draining, is_portless, is_standby;
+	bool is_checked, is_draining, is_portless, is_standby, is_terminating;
 };
 struct summary_service {
 	char name[MODEL_NAME_MAX];

@@ -18,5 +18,6 @@
 #define SUMMARY_PORTLESS 16u
 #define SUMMARY_STANDBY 32u
 #define SUMMARY_READY 64u /* a standby has SUMMARY_DRAINING only for older nodes */
+#define SUMMARY_TERMINATING 128u
 
 #endif

@@ -110,6 +110,7 @@ void summary_backend(const struct summary *s, const struct summary_service *serv
 				  .ports = way->ports,
 				  .token = way->token,
 				  .intake.is_standby = way->is_standby,
+				  .intake.is_terminating = way->is_terminating,
 				  .quic_id = way->quic_id,
 				  .is_draining = way->is_draining};
 
@@ -153,6 +154,7 @@ static int read_way(struct mp_reader *r, struct summary_way *w)
 	w->is_portless = flags & SUMMARY_PORTLESS;
 	w->is_draining = (flags & SUMMARY_DRAINING) && !(flags & SUMMARY_READY);
 	w->is_standby = flags & SUMMARY_STANDBY;
+	w->is_terminating = flags & SUMMARY_TERMINATING;
 	return w->health > MODEL_HEALTH_FAILING ? -EBADMSG : 0;
 }
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/model/settings.h"
 
+#include "edge/model/ports.h"
+
 #include <stddef.h>
 #include <string.h>
 
@@ -41,9 +43,9 @@ bool model_backend_inherit_check(struct model_backend *b, const struct model_ser
 
 	if (model_backend_declares_check(b) || (!s->check[0] && !b->inherits_check))
 		return false;
-	/* The text comes from another node. Only root may point a check at other ports of a relay's target. */
+	/* The text comes from another node. Only root may point a check at other ports of a relay's target or of a Kubernetes node. */
 	if (model_check_parse(s->check, &c, NULL) || c.kind == MODEL_CHECK_EXEC ||
-	    (b->proxy[0] && c.port))
+	    (c.port && (b->proxy[0] || model_is_node_port(&b->port_map))))
 		model_check_default(MODEL_CHECK_NONE, &c);
 	model_check_text(&b->check, was);
 	b->check = c;

@@ -69,7 +69,7 @@ static enum route_why judge(const struct route_view *view, const struct route_en
 	if (!n->node.knows_shares && model_service_is_only_shared(s, e->family))
 		return ROUTE_NO_SHARES;
 	/* Drained on its own node, it has both. */
-	if (b->backend.is_draining)
+	if (b->backend.is_draining && !(b->backend.intake.is_terminating && e->uses_terminating))
 		return ROUTE_DRAINING;
 	if (b->is_overridden)
 		return ROUTE_OVERRIDDEN;
@@ -220,6 +220,23 @@ static void avoid_cut_nodes(const struct route_view *view, struct route_entry *e
 	route_share(view, e);
 }
 
+/* Kubernetes sends new flows to terminating pods while a Service has no others. */
+static void use_terminating(const struct route_view *view, struct route_entry *e)
+{
+	struct route_choice *c, *end = e->choice + e->choice_count;
+
+	for (c = e->choice; c < end; c++) {
+		const struct route_backend *b = &view->backend[c->backend_idx];
+
+		if (c->why != ROUTE_DRAINING || !b->backend.intake.is_terminating)
+			continue;
+		e->uses_terminating = true;
+		c->why = judge(view, e, b);
+	}
+	if (e->uses_terminating)
+		route_share(view, e);
+}
+
 static void end_entry(struct route_work *w, struct route_entry *e)
 {
 	const struct route_view *view = w->view;
@@ -235,6 +252,8 @@ static void end_entry(struct route_work *w, struct route_entry *e)
 		return;
 	e->panic_pct = (uint8_t)route_panic(view, e);
 	route_share(view, e);
+	if (!e->used_count)
+		use_terminating(view, e);
 	avoid_cut_nodes(view, e);
 	route_yield(view, e);
 	if (!e->used_count)

@@ -245,11 +245,12 @@ struct route_entry {
 	uint32_t full_rows;  /* row_count whenever a backend is usable; 0 without backends */
 	bool is_last_resort; /* no backend is usable, so any table has only nodes that are down */
 	bool is_fallback;
-	bool has_rest;	     /* no region took some of the flows that were passed on */
-	uint8_t panic_pct;   /* of the weight of choices with is_panic */
-	uint32_t first_tier; /* the nearest one with a usable backend */
-	uint64_t lost_ms;    /* route_entry_lost_ms() of the table that a fallback replaces */
-	uint64_t weight_sum; /* of the choices */
+	bool uses_terminating; /* no backend but a terminating one is usable */
+	bool has_rest;	       /* no region took some of the flows that were passed on */
+	uint8_t panic_pct;     /* of the weight of choices with is_panic */
+	uint32_t first_tier;   /* the nearest one with a usable backend */
+	uint64_t lost_ms;      /* route_entry_lost_ms() of the table that a fallback replaces */
+	uint64_t weight_sum;   /* of the choices */
 	/* What went into the table, in order: view.backend indexes, hashes of names, weights. */
 	size_t used_count, near_count; /* all, and those in this region */
 	uint32_t *used;

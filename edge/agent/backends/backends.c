@@ -125,7 +125,8 @@ struct own_backend *agent_own_find(const struct agent *a, const char *key)
 
 bool agent_own_is_host_container(const struct own_backend *o)
 {
-	return o->model.container.engine && !o->model.container_id && !o->way.ifindex;
+	return o->model.container.engine && !o->model.container_id && !o->way.ifindex &&
+	       !model_is_node_port(&o->model.port_map);
 }
 
 struct own_backend *agent_own_at(const struct agent *a, uint32_t slot)
@@ -195,6 +196,8 @@ static struct dp_local local_of(struct own_backend *o, const struct plan_state *
 	memcpy(want.addr, o->model.addr.b, sizeof(want.addr));
 	want.live = (o->has_way || o->kept_until_ms) && want.svc_idx &&
 		    !(o->is_process_gone && agent_own_is_host_container(o));
+	if (model_is_node_port(&o->model.port_map) && !agent_node_ports_are_its_own(o))
+		want.live = 0;
 	if (want.live && o->model.proxy[0])
 		want.live = DP_LIVE_PROXIED;
 	return want;

@@ -46,6 +46,7 @@ struct own_backend {
 	uint64_t changed_seq;	     /* of the record that did so */
 	struct check_result checked; /* the check's latest report */
 	struct watch *watch;
+	struct node_port_tie *tie; /* node_ports.c; or NULL */
 	bool is_process_gone;
 	int proxy_error;     /* why edgeproxy lacks its ports; -ENOTCONN: it is not running */
 	char watch_text[64]; /* why */
@@ -99,6 +100,7 @@ struct backends_state {
 	struct own_backends own, own_awake;
 	struct own_backend *own_by_key;
 	size_t own_count;
+	struct node_ports *node_ports; /* NULL until the first such backend or report */
 	bool has_default_checks; /* the backends have followed the latest change of a service */
 	struct token_slot slot[DP_LOCAL_MAX];
 	uint32_t next_slot;
@@ -174,6 +176,15 @@ int agent_own_put(struct agent *a, const struct own_backend *own, const struct r
 
 /* ---- ports.c */
 const struct dp_pulse *agent_own_seen(const struct own_backend *o); /* at the latest reading */
+
+/* ---- node_ports.c: watches the Kubernetes Service of a backend, in place of a process */
+int agent_node_ports_tie(struct own_backend *o, watch_cb cb);
+void agent_node_ports_untie(struct own_backend *o);
+void agent_node_ports_reported(struct agent *a, bool is_listed);
+/* False: a packet could reach something else than the backend's Service. */
+bool agent_node_ports_are_its_own(const struct own_backend *o);
+void agent_node_ports_tick(struct agent *a); /* every SIGNAL_TICK_MS */
+void agent_node_ports_close(struct agent *a);
 
 /* ---- lifecycle.c */
 /* Takes the token, finds the way, starts the check. -EEXIST: its token's slot is taken. */

@@ -310,8 +310,12 @@ void agent_check_start(struct own_backend *o)
 {
 	const struct model_backend *b = &o->model;
 	struct check_of of = agent_check_of(o);
-	int err = b->watch[0] ? watch_open(o->agent->uv, b->watch, on_watch, o, &o->watch) : 0;
+	int err = 0;
 
+	if (model_is_node_port(&b->port_map))
+		err = agent_node_ports_tie(o, on_watch);
+	else if (b->watch[0])
+		err = watch_open(o->agent->uv, b->watch, on_watch, o, &o->watch);
 	/* Before the check, so that one of kind none is not heard first. */
 	if (err) {
 		o->watch = NULL;

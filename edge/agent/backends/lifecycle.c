@@ -65,6 +65,7 @@ static void own_free(struct agent *a, struct own_backend *o)
 	s->own = NULL;
 	s->free_at_ms = agent_now_ms(a) + AGENT_TOKEN_REUSE_MS;
 	agent_check_stop(o);
+	agent_node_ports_untie(o);
 	rest(o);
 	TAILQ_REMOVE(&a->backends->own, o, link);
 	HASH_DEL(a->backends->own_by_key, o);
@@ -168,6 +169,7 @@ void agent_backends_close(struct agent *a)
 	}
 	agent_ways_close(a);
 	agent_proxy_close(a);
+	agent_node_ports_close(a);
 }
 
 static bool may_rest(const struct own_backend *o)
@@ -202,6 +204,7 @@ void agent_health_tick(struct agent *a)
 	if (is_second)
 		wake_in_turn(a->backends);
 	agent_ties_tick(a);
+	agent_node_ports_tick(a);
 	agent_ways_look(a);
 	agent_guests_look(a);
 	if (agent_now_ms(a) >= a->backends->sockets_next_ms)

@@ -6,6 +6,7 @@
 
 #include "edge/agent/ops/ops.h"
 #include "edge/model/settings.h"
+#include "edge/model/container.h"
 
 struct wanted {
 	char key[MODEL_KEY_MAX]; /* the keys of the three kinds have different forms */
@@ -77,8 +78,8 @@ static bool compare_backend(struct diff *f, size_t i, struct own_backend *own, b
 		own->file = strdup(f->p->file[i]);
 	}
 	if (b->container.engine)
-		agent_changes_fault(f->c, i, -EEXIST, "already exists, and comes from container %s",
-				    b->container.name);
+		agent_changes_fault(f->c, i, -EEXIST, "already exists, and comes from %s %s",
+				    container_kind(b->container.name), b->container.name);
 	else if (f->p->file)
 		return !is_equal || !b->is_from_file;
 	else if (!is_equal && b->is_from_file)

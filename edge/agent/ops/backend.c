@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "edge/agent/ops/ops.h"
+#include "edge/model/container.h"
 
 int agent_backend_begin(struct agent *a, const struct model_backend *b,
 			struct own_backend **ret_own)
@@ -127,9 +128,10 @@ void agent_backend_rm(struct agent *a, const char *spec, const struct agent_requ
 		err_set(&e, -EPERM, "backend %s comes from %s: remove it there and reload edged",
 			n.key, agent_own_file(n.own));
 	else if (!e.code && agent_engine_declares(a, &n.own->model))
-		err_set(&e, -EPERM,
-			"backend %.80s comes from container %s: stop or drain the container", n.key,
-			n.own->model.container.name);
+		err_set(&e, -EPERM, "backend %.80s comes from %s %s: %s", n.key,
+			container_kind(n.own->model.container.name), n.own->model.container.name,
+			n.own->tie ? "delete the Service, or drain the backend"
+				   : "stop or drain the container");
 	if (e.code) {
 		agent_ops_refuse(q, e.code == -ENOENT ? agent_ops_absent(q) : e.code, "%s", e.text);
 		return;

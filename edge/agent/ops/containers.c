@@ -96,6 +96,25 @@ static bool place_on_host(const struct agent *a, const struct container_entry *e
 	return false;
 }
 
+/* Node ports are named after the lowest one that the service uses, and keep that name when their Service's ports change. */
+static void name_node_ports(const struct agent *a, struct model_backend *b,
+			    const struct model_service *service)
+{
+	struct model_ports l = model_backend_ports(b, service);
+	const struct own_backend *o;
+
+	b->port = l.count ? l.port[0].to : b->port_map.pair[0].to;
+	o = holder_of(a, b);
+	if (o && is_same_process(o, b))
+		return;
+	TAILQ_FOREACH(o, &a->backends->own, link)
+	{
+		if (is_same_process(o, b) && ip_equal(&o->model.addr, &b->addr) &&
+		    !strcmp(o->model.service, b->service))
+			b->port = o->model.port;
+	}
+}
+
 /* One backend for each family in which the container has an address and the service has a VIP. e says why one is missing. */
 static size_t backends_of(const struct sync *s, const struct container_entry *en,
 			  const struct model_service *service, struct model_backend ret[FAMILIES],
@@ -120,7 +139,10 @@ static size_t backends_of(const struct sync *s, const struct container_entry *en
 			b->container.health = MODEL_CONTAINER_UNHEALTHY;
 		memcpy(b->service, en->service, sizeof(b->service));
 		memcpy(b->watch, en->watch, sizeof(en->watch));
-		agent_backend_name(s->a, b, service);
+		if (s->engine->is_kubernetes)
+			name_node_ports(s->a, b, service);
+		else
+			agent_backend_name(s->a, b, service);
 		count += !model_is_placeholder(&b->addr) || place_on_host(s->a, en, b, service, e);
 	}
 	return count;
@@ -167,6 +189,43 @@ static void update(struct sync *s, struct own_backend *o, const struct container
 		agent_health_update(o, uv_hrtime());
 }
 
+/* Unlike a container's labels, a Service and its pods change while the backend lives. */
+static void update_node_ports(struct sync *s, struct own_backend *o,
+			      const struct container_entry *en,
+			      const struct model_backend *declared,
+			      const struct model_service *service)
+{
+	const struct model_backend before = o->model;
+	struct model_backend b = en->is_kept ? before : *declared;
+	uint8_t was[RECORD_VALUE_MAX], is[RECORD_VALUE_MAX];
+	/* kube-proxy does not serve the pods of a waiting entry yet, so only bad news about them applies. */
+	const struct model_backend *pods =
+		en->is_waiting && !en->container.is_stopping ? &before : declared;
+	int len;
+
+	s->is_wanted[DP_TOKEN_SLOT(before.token)] = true;
+	b.port_map = declared->port_map;
+	b.container.is_stopping = pods->container.is_stopping;
+	b.intake.is_terminating = pods->intake.is_terminating;
+	b.is_draining = b.container.is_stopping == before.container.is_stopping
+				? before.is_draining
+				: b.container.is_stopping;
+	if (before.label_weight && !en->is_kept)
+		agent_weight_set(&b, before.weight);
+	b.token = before.token;
+	b.weight_order = before.weight_order;
+	model_backend_inherit_check(&b, service);
+	len = model_backend_encode(&b, is, sizeof(is));
+	if (len > 0 && len == model_backend_encode(&before, was, sizeof(was)) &&
+	    !memcmp(was, is, (size_t)len))
+		return;
+	agent_own_change(o, &b);
+	if (put_record(o)) { /* the next report tries again */
+		agent_own_change(o, &before);
+		s->refused++;
+	}
+}
+
 static int compare_entries(const void *x, const void *y)
 {
 	return strcmp((*(const struct container_entry *const *)x)->container.name,
@@ -187,10 +246,14 @@ static void match_entry(struct sync *s, const struct container_entry *en)
 	for (size_t i = 0; i < count; i++) {
 		struct own_backend *o = holder_of(s->a, &b[i]);
 
-		if (o && is_same_process(o, &b[i]))
+		if (!o || !is_same_process(o, &b[i]))
+			continue;
+		if (s->engine->is_kubernetes)
+			update_node_ports(s, o, en, &b[i], service);
+		else
 			update(s, o, en);
 	}
-	if (en->is_kept)
+	if (en->is_kept && !s->engine->is_kubernetes)
 		s->kept[s->kept_count++] = en;
 }
 
@@ -235,7 +298,12 @@ static void keep_weight(struct ops_state *ops, const struct model_backend *b)
 	memcpy(w->service, b->service, sizeof(w->service));
 }
 
-/* engine 0 stands for all engines. Returns false if the backends could not be removed. */
+static bool is_switched_on(const struct agent *a, bool is_kubernetes)
+{
+	return is_kubernetes ? a->cfg.has_kubernetes : a->cfg.has_containers;
+}
+
+/* engine 0 stands for all engines whose discovery is switched off. Returns false if the backends could not be removed. */
 static bool remove_unwanted(struct agent *a, uint32_t engine, const bool is_wanted[DP_LOCAL_MAX])
 {
 	struct agent_changes c = {.agent = a, .request = &by_labels};
@@ -245,7 +313,8 @@ static bool remove_unwanted(struct agent *a, uint32_t engine, const bool is_want
 	{
 		uint32_t slot = DP_TOKEN_SLOT(o->model.token), its = o->model.container.engine;
 
-		if (!its || (engine && its != engine) || (is_wanted && is_wanted[slot]))
+		if (!its || (engine ? its != engine || is_wanted[slot]
+				    : is_switched_on(a, model_is_node_port(&o->model.port_map))))
 			continue;
 		agent_log("info", "container_removed", "container=\"%s\" backend=%s",
 			  o->model.container.name, o->key);
@@ -281,7 +350,8 @@ static int plan_backend(const struct agent *a, struct addition *x, struct model_
 	const struct kept_weight *kept;
 	uint8_t buf[RECORD_VALUE_MAX];
 
-	if ((o && is_same_process(o, &b)) || !is_running(b.watch))
+	if ((o && is_same_process(o, &b)) ||
+	    (!model_is_node_port(&b.port_map) && !is_running(b.watch)))
 		return 0;
 	if (o)
 		return refuse_held(o, e);
@@ -381,6 +451,8 @@ static void add_entry(struct sync *s, const struct container_entry *en)
 		err_set(&e, -EINVAL,
 			"it does not listen on an IPv%d address, and service %s has only such VIPs",
 			model_service_has_family(service, 4) ? 4 : 6, en->service);
+	if (s->engine->is_kubernetes && (en->is_kept || en->container.is_stopping))
+		return;
 	for (size_t i = 0; i < count && (!en->is_waiting || is_early(en)); i++)
 		(void)plan_backend(s->a, &x, b[i], &e); /* e keeps a failure */
 	if (x.count && !ARRAY_GROW(&s->added, s->added_count, &s->added_room))
@@ -389,7 +461,7 @@ static void add_entry(struct sync *s, const struct container_entry *en)
 		s->added[s->added_count++] = x;
 	if (e.code)
 		refuse(s, en, e.text);
-	else
+	else if (!s->engine->is_kubernetes)
 		check_port_map(s, &b[0], service);
 }
 
@@ -415,13 +487,14 @@ static void apply_listing(struct sync *s, const struct container_report *report)
 }
 
 int agent_containers_report(struct agent *a, const struct container_report *report,
-			    size_t *ret_refused, struct err *e)
+			    size_t *ret_refused, const struct problem_list **ret_problems,
+			    struct err *e)
 {
 	struct sync s = {.a = a};
 
-	if (!a->cfg.has_containers)
-		return err_set(e, -EPERM,
-			       "edged was started without [containers] allow: restart edged");
+	if (!is_switched_on(a, report->is_kubernetes))
+		return err_set(e, -EPERM, "edged was started without [%s] allow: restart edged",
+			       report->is_kubernetes ? "kubernetes" : "containers");
 	s.engine = agent_engine_note(a, report);
 	if (!s.engine)
 		return err_set(e, -ENOSPC, "more than %d container engines", AGENT_ENGINES_MAX);
@@ -433,6 +506,9 @@ int agent_containers_report(struct agent *a, const struct container_report *repo
 		s.refused = 1;
 	else if (report->outcome == CONTAINER_LISTED)
 		apply_listing(&s, report);
+	if (report->is_kubernetes)
+		agent_node_ports_reported(a, report->outcome == CONTAINER_LISTED);
+	*ret_problems = &s.engine->problems;
 	free(s.kept);
 	free(s.added);
 	*ret_refused = s.refused;
@@ -441,7 +517,7 @@ int agent_containers_report(struct agent *a, const struct container_report *repo
 
 void agent_containers_tick(struct agent *a)
 {
-	if (!a->cfg.has_containers && !a->ops->has_no_containers && a->loop)
+	if (!a->ops->has_no_containers && a->loop)
 		a->ops->has_no_containers =
 			remove_unwanted(a, 0, NULL) && !a->backends->is_recalling;
 }

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "edge/agent/ops/ops.h"
+#include "edge/model/container.h"
 
 /* The order that the backend has yet to obey, or NULL. */
 static const struct model_weight_order *open_order(const struct agent *a, const char *node,
@@ -118,9 +119,9 @@ int agent_backend_try_edit(const struct own_backend *o, const struct agent_backe
 {
 	*b = o->model;
 	if (b->container.engine && edit->edit_cb)
-		return err_set(e, -EPERM,
-			       "backend %.70s comes from container %s: change its labels", o->key,
-			       b->container.name);
+		return err_set(e, -EPERM, "backend %.70s comes from %s %s: change its %s", o->key,
+			       container_kind(b->container.name), b->container.name,
+			       o->tie ? "annotations" : "labels");
 	if (edit->weight)
 		agent_weight_set(b, edit->weight);
 	return edit->edit_cb ? edit->edit_cb(edit->arg, b, e) : 0;

@@ -25,6 +25,7 @@ struct agent_engine *agent_engine_note(struct agent *a, const struct container_r
 		return NULL;
 	engine->id = id;
 	memcpy(engine->socket, report->socket, sizeof(engine->socket));
+	engine->is_kubernetes = report->is_kubernetes;
 	engine->outcome = report->outcome;
 	memcpy(engine->error, report->error, sizeof(engine->error));
 	engine->reported_ms = agent_now_ms(a);
@@ -34,8 +35,13 @@ struct agent_engine *agent_engine_note(struct agent *a, const struct container_r
 
 void agent_engine_add_problem(struct agent_engine *engine, const char *container, const char *text)
 {
-	problem_add(&engine->problems, PROBLEM_CONTAINER_LABEL, PROBLEM_OF(.item = container),
-		    "container %s: %s", container, text);
+	if (engine->is_kubernetes)
+		problem_add(&engine->problems, PROBLEM_KUBERNETES_REFUSED,
+			    PROBLEM_OF(.item = container), "Kubernetes Service %s: %s", container,
+			    text);
+	else
+		problem_add(&engine->problems, PROBLEM_CONTAINER_LABEL,
+			    PROBLEM_OF(.item = container), "container %s: %s", container, text);
 }
 
 bool agent_engine_declares(const struct agent *a, const struct model_backend *b)
@@ -60,29 +66,36 @@ static bool is_failing(const struct agent *a, const struct agent_engine *engine)
 	if (o->model.container.engine == engine->id)
 		return true;
 	for (size_t i = 0; i < AGENT_ENGINES_MAX; i++)
-		if (is_fresh(a, &a->ops->engine[i]) &&
+		if (is_fresh(a, &a->ops->engine[i]) && !a->ops->engine[i].is_kubernetes &&
 		    a->ops->engine[i].outcome != CONTAINER_ABSENT)
 			return false;
 	return true;
 }
 
-static bool is_silent(const struct agent *a)
+static bool is_silent(const struct agent *a, bool is_kubernetes)
 {
 	for (size_t i = 0; i < AGENT_ENGINES_MAX; i++)
-		if (is_fresh(a, &a->ops->engine[i]))
+		if (is_fresh(a, &a->ops->engine[i]) &&
+		    a->ops->engine[i].is_kubernetes == is_kubernetes)
 			return false;
-	return a->cfg.has_containers && agent_now_ms(a) >= a->opened_ms + AGENT_ENGINE_SILENT_MS;
+	return agent_now_ms(a) >= a->opened_ms + AGENT_ENGINE_SILENT_MS;
 }
 
 void agent_container_problems(const struct agent *a, struct problem_list *l)
 {
-	if (is_silent(a))
+	if (a->cfg.has_containers && is_silent(a, false))
 		problem_add(l, PROBLEM_DISCOVERY_SILENT, NULL,
 			    "edgelabels does not report, so new containers are not discovered");
+	if (a->cfg.has_kubernetes && is_silent(a, true))
+		problem_add(l, PROBLEM_KUBERNETES_UNKNOWN, NULL,
+			    "edgekube does not report, so the backends do not follow the pods");
 	for (size_t i = 0; i < AGENT_ENGINES_MAX; i++) {
 		const struct agent_engine *engine = &a->ops->engine[i];
 
-		if (is_failing(a, engine))
+		if (is_failing(a, engine) && engine->is_kubernetes)
+			problem_add(l, PROBLEM_KUBERNETES_UNKNOWN, NULL,
+				    "edgekube cannot follow the API server: %.160s", engine->error);
+		else if (is_failing(a, engine))
 			problem_add(l, PROBLEM_ENGINE_UNREACHABLE,
 				    PROBLEM_OF(.item = engine->socket),
 				    "the container engine at %s cannot be listed: %.160s",

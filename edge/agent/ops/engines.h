@@ -8,6 +8,7 @@
 struct agent_engine {
 	uint32_t id; /* model_container.engine; 0 = unused */
 	char socket[CONTAINER_SOCKET_MAX];
+	bool is_kubernetes;
 	uint8_t outcome; /* enum container_outcome */
 	char error[CONTAINER_TEXT_MAX];
 	uint64_t reported_ms;

@@ -83,6 +83,13 @@ int agent_ports_check(const char *node, struct agent_binding was, struct agent_b
 	char key[MODEL_KEY_MAX];
 
 	(void)model_backend_key(is.backend, key);
+	if (after.lacking.l4_proto && !before.has_overflow)
+		return err_set(
+			e, -EXDEV,
+			"backend %s/%s gets no traffic, because it lacks %s; first add the port "
+			"to Kubernetes Service %s",
+			node, key, model_port_text(&after.lacking, (char[24]){0}),
+			is.backend->container.name);
 	if (after.has_overflow && !before.has_overflow)
 		return err_set(
 			e, -EXDEV,

@@ -61,7 +61,9 @@ static void add_backend(const struct mesh_facts *f, size_t idx, enum problem id,
 {
 	const struct route_backend *b = &f->view->backend[idx];
 	struct model_container container = route_backend_model(b).container;
-	const char *of_container = container.name[0] ? " of container " : "";
+	const char *of_container = !container.name[0]		 ? ""
+				   : strchr(container.name, '/') ? " of Kubernetes Service "
+								 : " of container ";
 	char spec[ROUTE_SPEC_MAX], text[32];
 	struct problem_subject of = {.service = b->backend.service,
 				     .node = f->view->node[b->node_idx].node.name,

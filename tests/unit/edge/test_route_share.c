@@ -118,6 +118,33 @@ static void test_share_when_usable_weight_is_short_then_next_tiers_get_the_rest(
 	}
 }
 
+static void test_terminating_when_no_other_backend_is_usable_then_it_serves(void **state)
+{
+	static const struct {
+		size_t usable[TIERS];
+		bool is_terminating; /* the first backend, which is drained */
+		unsigned want[TIERS];
+	} row[] = {
+		{{1, 0, 1}, true, {0, 0, 100}},
+		{{1, 0, 0}, true, {100, 0, 0}},
+		{{1, 0, 0}, false, {0, 0, 0}},
+		{{0, 0, 0}, true, {0, 0, 0}},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(row) / sizeof(row[0]); i++) {
+		struct world w;
+		unsigned pct[TIERS];
+
+		build(&w, 0, row[i].usable);
+		w.backend[0].backend.is_draining = true;
+		w.backend[0].backend.intake.is_terminating = row[i].is_terminating;
+		rows(&w, pct);
+		if (memcmp(pct, row[i].want, sizeof(pct)) != 0)
+			fail_msg("row %zu: got %u %u %u", i, pct[0], pct[1], pct[2]);
+	}
+}
+
 /* A tier that shares within itself by weight does so when it spills, too. */
 /* What of the rows the k-th region has, in percent. */
 static unsigned int pct_of(const struct world *w, const struct route_plan *p, size_t k)
@@ -561,6 +588,7 @@ int main(void)
 		cmocka_unit_test(test_standby_when_no_ordinary_backend_is_usable_then_it_serves),
 		cmocka_unit_test(
 			test_standby_when_idle_or_failing_then_it_causes_no_spill_or_panic),
+		cmocka_unit_test(test_terminating_when_no_other_backend_is_usable_then_it_serves),
 		cmocka_unit_test(test_share_when_all_edges_decide_then_one_table),
 	};
 
