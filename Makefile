@@ -23,7 +23,7 @@ OUT    := build/$(if $(SAN),$(SAN),std)
 BIN    := $(OUT)
 
 # A new program needs its name here, its objects in a rule at the end of this file, and a page in docs/man.
-PROGRAMS := edged edgefwd edgectl edgemon edgelabels edgeproxy
+PROGRAMS := edged edgefwd edgectl edgemon edgelabels edgekube edgeproxy
 
 # Debian 12 calls it msgpack, later releases msgpack-c.
 MSGPACK    := $(if $(shell pkg-config --exists msgpack 2>/dev/null && echo y),msgpack,msgpack-c)
@@ -189,6 +189,7 @@ $(BIN)/edgefwd: $(OUT)/cmd/forwarder/main.o
 $(BIN)/edgectl: $(CTL_OBJ)
 $(BIN)/edgemon: $(OUT)/cmd/monitor/main.o
 $(BIN)/edgelabels: $(OUT)/cmd/labels/main.o
+$(BIN)/edgekube: $(OUT)/cmd/kube/main.o
 $(BIN)/edgeproxy: $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard cmd/proxy/*.c)))
 # Each program gets only the libraries that it calls.
 $(PROGS): ALL_LDFLAGS += -Wl,--as-needed

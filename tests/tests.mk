@@ -347,6 +347,7 @@ $(OUT)/tests/lib/bpf_fixture.o: $(SUMS_SKEL)
 # A fuzz target and the replay main; `make fuzz` links the same object to libFuzzer.
 $(OUT)/tests/fuzz/%: $(OUT)/tests/fuzz/%.o $(OUT)/tests/fuzz/replay_main.o $(GOSSIP_LIB) $(OUT)/libedge.a
 	$(LINK)
+$(OUT)/tests/fuzz/fuzz_kube $(OUT)/fuzz/kube: PKG_LIBS += -lcurl
 $(OUT)/fuzz/%: $(OUT)/tests/fuzz/fuzz_%.o $(GOSSIP_LIB) $(OUT)/libedge.a
 	$(call say,LD,$@)
 	@mkdir -p $(@D)

@@ -80,7 +80,7 @@ refuses_heading() { heading 'Next' && ! "$repo/packaging/version.sh"; }
 ok 'a changelog without a version is an error' refuses_heading
 
 here() { env -u MAKEFLAGS -u MAKELEVEL make --no-print-directory "$@"; }
-for program in edged edgefwd edgemon edgelabels edgeproxy edgectl; do
+for program in edged edgefwd edgemon edgelabels edgekube edgeproxy edgectl; do
 	ok "$program prints the version" test "$("$out/$program" --version)" = "$program $(cat "$out/version")"
 done
 compiled_for() { here -n OUT="$out" VERSION="$1" all | sed -n 's/.* -c \([^ ]*\) -o .*/\1/p'; } # VERSION

@@ -1,0 +1,378 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "cmd/kube/cluster.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "edge/base/array.h"
+
+#define SLICE_KEY_MAX 320
+#define PODS_PER_WEIGHT 10 /* so many pods have the weight that the Service declares */
+
+enum readiness { PRESENT, SERVING, READY };
+
+struct pod {
+	struct ip_addr addr;
+	uint8_t readiness;
+	struct kube_known *of; /* only while they are counted */
+};
+
+struct kube_slice {
+	char key[SLICE_KEY_MAX], service[KUBE_KEY_MAX];
+	bool is_listed;
+	UT_hash_handle hh;
+	size_t count;
+	struct pod endpoint[];
+};
+
+/* ---- Services */
+
+struct kube_known *kube_cluster_find(const struct kube_cluster *c, const char *key)
+{
+	struct kube_known *k;
+
+	HASH_FIND_STR(c->services, key, k);
+	return k;
+}
+
+static void drop_service(struct kube_cluster *c, struct kube_known *k)
+{
+	if (!k)
+		return;
+	HASH_DEL(c->services, k);
+	free(k->service.entry);
+	free(k);
+	c->has_changed = true;
+}
+
+static void judge(struct kube_cluster *c, struct kube_known *k)
+{
+	struct kube_status wanted = kube_service_judge(&k->service, c->mesh);
+
+	if (kube_status_equal(&wanted, &k->wanted))
+		return;
+	k->wanted = wanted;
+	k->write_ms = k->pause_ms = k->event_ms = 0;
+	c->has_changed = true;
+}
+
+static bool has_same_entries(const struct kube_service *a, const struct kube_service *b)
+{
+	return a->entry_count == b->entry_count &&
+	       !memcmp(a->has_family, b->has_family, sizeof(a->has_family)) &&
+	       (!a->entry_count || !memcmp(a->entry, b->entry, a->entry_count * sizeof(*a->entry)));
+}
+
+static int put_service(struct kube_cluster *c, const json_t *object, bool is_deleted, struct err *e)
+{
+	struct kube_service s = {0};
+	char key[KUBE_KEY_MAX];
+	struct kube_known *k;
+	int rc;
+
+	if (!kube_key(kube_text(object, "metadata", "namespace", NULL),
+		      kube_text(object, "metadata", "name", NULL), key))
+		return err_set(e, -EBADMSG, "its reply has a Service without a valid name");
+	k = kube_cluster_find(c, key);
+	rc = is_deleted ? -ENOENT : kube_service_read(object, c->conf, &s);
+	if (rc == -ENOENT ||
+	    (!rc && k &&
+	     (strcmp(k->service.uid, s.uid) != 0 || k->service.health_port != s.health_port))) {
+		drop_service(c, k);
+		k = NULL;
+	}
+	if (rc)
+		return rc == -ENOENT ? 0
+				     : err_set(e, rc, "Service %s cannot be read: %s", key,
+					       strerror(-rc));
+	if (!k) {
+		k = HASH_COUNT(c->services) < KUBE_SERVICES_MAX ? calloc(1, sizeof(*k)) : NULL;
+		if (!k) {
+			free(s.entry);
+			return err_set(
+				e, -ENOSPC,
+				"there is no room for more Services of class %s; the limit is %d",
+				c->conf->class, KUBE_SERVICES_MAX);
+		}
+		memcpy(k->service.key, key, sizeof(key));
+		HASH_ADD_STR(c->services, service.key, k);
+		c->needs_count = true;
+	}
+	c->has_changed |= !has_same_entries(&k->service, &s);
+	for (size_t i = 0; i < s.entry_count; i++)
+		c->needs_mesh |= !json_object_get(c->mesh, s.entry[i].service);
+	free(k->service.entry);
+	k->service = s;
+	k->is_listed = true;
+	judge(c, k);
+	return 0;
+}
+
+void kube_cluster_set_mesh(struct kube_cluster *c, const json_t *service_list)
+{
+	json_t *service;
+	size_t i;
+
+	json_decref(c->mesh);
+	c->mesh = json_object();
+	c->needs_mesh = false;
+	json_array_foreach(json_object_get(service_list, "services"), i, service)
+		json_object_set(c->mesh, kube_text(service, "name", NULL), service);
+	for (struct kube_known *k = c->services; k; k = k->hh.next)
+		judge(c, k);
+}
+
+/* ---- EndpointSlices */
+
+static void drop_slice(struct kube_cluster *c, struct kube_slice *s)
+{
+	if (!s)
+		return;
+	HASH_DEL(c->slices, s);
+	c->endpoint_count -= s->count;
+	c->needs_count = true;
+	free(s);
+}
+
+/* A condition that is absent holds. */
+static bool holds(const json_t *endpoint, const char *condition)
+{
+	return !json_is_false(json_object_get(json_object_get(endpoint, "conditions"), condition));
+}
+
+/* kube-proxy uses only the first address. False: the endpoint is on another node, or is a DNS name. */
+static bool read_endpoint(const struct kube_cluster *c, const json_t *endpoint,
+			  struct pod *ret_endpoint)
+{
+	bool is_terminating = json_is_true(
+		json_object_get(json_object_get(endpoint, "conditions"), "terminating"));
+
+	ret_endpoint->readiness = holds(endpoint, "ready")			 ? READY
+				  : is_terminating && holds(endpoint, "serving") ? SERVING
+										 : PRESENT;
+	return !strcmp(kube_text(endpoint, "nodeName", NULL), c->conf->node) &&
+	       !ip_parse(kube_text(json_array_get(json_object_get(endpoint, "addresses"), 0), NULL),
+			 &ret_endpoint->addr);
+}
+
+static int put_slice(struct kube_cluster *c, const json_t *object, bool is_deleted, struct err *e)
+{
+	const json_t *metadata = json_object_get(object, "metadata"),
+		     *endpoints = json_object_get(object, "endpoints"), *one;
+	const char *namespace = kube_text(metadata, "namespace", NULL),
+		   *name = kube_text(metadata, "name", NULL);
+	char key[SLICE_KEY_MAX], service[KUBE_KEY_MAX];
+	struct pod ignored;
+	struct kube_slice *s;
+	size_t count = 0, i;
+
+	if (!name[0] || snprintf(key, sizeof(key), "%s/%s", namespace, name) >= SLICE_KEY_MAX ||
+	    (endpoints && !json_is_array(endpoints) && !json_is_null(endpoints)))
+		return err_set(e, -EBADMSG, "its reply has a malformed EndpointSlice '%.60s'",
+			       name);
+	HASH_FIND_STR(c->slices, key, s);
+	drop_slice(c, s);
+	json_array_foreach(endpoints, i, one) count += read_endpoint(c, one, &ignored);
+	if (is_deleted || !count ||
+	    !kube_key(namespace, kube_text(metadata, "labels", "kubernetes.io/service-name", NULL),
+		      service))
+		return 0;
+	s = c->endpoint_count + count <= KUBE_ENDPOINTS_MAX
+		    ? calloc(1, sizeof(*s) + (count + 1) * sizeof(*s->endpoint))
+		    : NULL;
+	if (!s)
+		return err_set(e, -ENOSPC,
+			       "there is no room for more endpoints on this node; the limit is %d",
+			       KUBE_ENDPOINTS_MAX);
+	memcpy(s->key, key, sizeof(key));
+	memcpy(s->service, service, sizeof(service));
+	s->is_listed = true;
+	json_array_foreach(endpoints, i, one) s->count +=
+		read_endpoint(c, one, &s->endpoint[s->count]);
+	HASH_ADD_STR(c->slices, key, s);
+	c->endpoint_count += count;
+	c->needs_count = true;
+	return 0;
+}
+
+/* ---- both */
+
+int kube_cluster_put(struct kube_cluster *c, enum kube_kind kind, const json_t *object,
+		     bool is_deleted, struct err *e)
+{
+	return (kind == KUBE_SERVICES ? put_service : put_slice)(c, object, is_deleted, e);
+}
+
+void kube_cluster_begin_list(struct kube_cluster *c, enum kube_kind kind)
+{
+	for (struct kube_known *k = c->services; k && kind == KUBE_SERVICES; k = k->hh.next)
+		k->is_listed = false;
+	for (struct kube_slice *s = c->slices; s && kind == KUBE_SLICES; s = s->hh.next)
+		s->is_listed = false;
+}
+
+void kube_cluster_end_list(struct kube_cluster *c, enum kube_kind kind)
+{
+	struct kube_known *k, *next_service;
+	struct kube_slice *s, *next_slice;
+
+	HASH_ITER(hh, c->services, k, next_service)
+	{
+		if (kind == KUBE_SERVICES && !k->is_listed)
+			drop_service(c, k);
+	}
+	HASH_ITER(hh, c->slices, s, next_slice)
+	{
+		if (kind == KUBE_SLICES && !s->is_listed)
+			drop_slice(c, s);
+	}
+}
+
+void kube_cluster_free(struct kube_cluster *c)
+{
+	for (enum kube_kind kind = 0; kind < KUBE_KINDS; kind++) {
+		kube_cluster_begin_list(c, kind);
+		kube_cluster_end_list(c, kind);
+	}
+	json_decref(c->mesh);
+}
+
+/* ---- counting */
+
+/* One pod can be in several slices. Its best state then comes first. */
+static int compare_endpoints(const void *x, const void *y)
+{
+	const struct pod *a = x, *b = y;
+
+	return strcmp(a->of->service.key, b->of->service.key) ?: memcmp(&a->addr, &b->addr, sizeof(a->addr)) ?: b->readiness - a->readiness;
+}
+
+/* Without memory, the counts stay as they are, and `needs_count` stays set. */
+void kube_cluster_count(struct kube_cluster *c)
+{
+	struct pod *all = c->needs_count ? calloc(c->endpoint_count + 1, sizeof(*all)) : NULL;
+	size_t count = 0;
+
+	if (!all)
+		return;
+	for (const struct kube_slice *s = c->slices; s; s = s->hh.next) {
+		struct kube_known *of = kube_cluster_find(c, s->service);
+
+		for (size_t i = 0; of && i < s->count; i++)
+			all[count++] =
+				(struct pod){s->endpoint[i].addr, s->endpoint[i].readiness, of};
+	}
+	qsort(all, count, sizeof(*all), compare_endpoints);
+	for (struct kube_known *k = c->services; k; k = k->hh.next)
+		for (struct kube_pods *p = k->pods; p < k->pods + KUBE_FAMILIES; p++)
+			p->all = p->ready = p->serving = 0;
+	for (const struct pod *at = all; at < all + count; at++) {
+		struct kube_pods *p = &at->of->pods[!ip_is_v4(&at->addr)];
+
+		if (at > all && at[-1].of == at->of && ip_equal(&at[-1].addr, &at->addr))
+			continue;
+		p->all++;
+		p->ready += at->readiness == READY;
+		p->serving += at->readiness == SERVING;
+	}
+	for (struct kube_known *k = c->services; k; k = k->hh.next)
+		for (struct kube_pods *p = k->pods; p < k->pods + KUBE_FAMILIES; p++)
+			if (!p->ready)
+				*p = (struct kube_pods){.all = p->all, .serving = p->serving};
+	free(all);
+	c->needs_count = false;
+	c->has_changed = true;
+}
+
+/* ---- the report */
+
+struct listing {
+	struct container_report *report;
+	size_t room;
+};
+
+/* NULL: no memory. */
+static struct container_entry *add_entry(struct listing *l, const struct kube_known *k)
+{
+	struct container_report *r = l->report;
+	struct container_entry *en;
+
+	if (!ARRAY_GROW(&r->entry, r->count, &l->room))
+		return NULL;
+	en = &r->entry[r->count++];
+	*en = (struct container_entry){.settings = model_backend_default()};
+	snprintf(en->container.name, sizeof(en->container.name), "%.63s", k->service.key);
+	return en;
+}
+
+static void fill_entry(struct container_entry *en, const struct kube_pods *p)
+{
+	uint32_t weight = howmany(en->settings.weight * (p->ready ?: p->serving ?: 1), PODS_PER_WEIGHT);
+
+	en->settings.weight = (uint16_t)MIN(weight, MODEL_WEIGHT_MAX);
+	en->settings.intake.is_terminating = !p->ready && p->serving;
+	en->container.is_stopping = !p->ready;
+	en->is_waiting = !p->is_confirmed;
+}
+
+static bool has_ingress(const struct kube_status *status, size_t family)
+{
+	for (size_t i = 0; i < status->ingress_count; i++)
+		if (!ip_is_v4(&status->ingress[i]) == family)
+			return true;
+	return false;
+}
+
+static int add_problem(struct listing *l, const struct kube_known *k, const char *text)
+{
+	struct container_entry *en = add_entry(l, k);
+
+	if (en)
+		snprintf(en->problem, sizeof(en->problem), "%s", text);
+	return en ? 0 : -ENOMEM;
+}
+
+static int add_service(struct listing *l, const struct kube_known *k,
+		       const struct ip_addr address[KUBE_FAMILIES])
+{
+	if ((!k->wanted.is_served || k->service.reason) && add_problem(l, k, k->wanted.message))
+		return -ENOMEM;
+	for (size_t family = 0; family < KUBE_FAMILIES; family++) {
+		if (!k->pods[family].all || !has_ingress(&k->wanted, family))
+			continue;
+		if (ip_is_zero(&address[family]))
+			return add_problem(l, k,
+					   "this node has no address of the Service's family; set "
+					   "[kubernetes] address");
+		for (size_t i = 0; i < k->service.entry_count; i++) {
+			struct container_entry *en = add_entry(l, k);
+
+			if (!en)
+				return -ENOMEM;
+			*en = k->service.entry[i];
+			en->addr[family] = address[family];
+			fill_entry(en, &k->pods[family]);
+		}
+	}
+	return 0;
+}
+
+int kube_cluster_report(const struct kube_cluster *c, const struct ip_addr address[KUBE_FAMILIES],
+			struct container_report *ret_report)
+{
+	const size_t most_of_service = 2 + KUBE_FAMILIES * LABELS_SERVICES_MAX;
+	struct listing l = {ret_report, 0};
+	int rc = 0;
+
+	for (const struct kube_known *k = c->services; k && !rc; k = k->hh.next) {
+		if (!k->pods[0].all && !k->pods[1].all)
+			continue;
+		if (ret_report->count + most_of_service >= CONTAINER_ENTRIES_MAX)
+			return add_problem(&l, k,
+					   "this node has pods of more Services than it can serve");
+		rc = add_service(&l, k, address);
+	}
+	return rc;
+}

@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* What edgekube makes of Services and EndpointSlices. tests/kubernetes runs the programs with real clusters. */
+#include <errno.h>
+#include <netinet/in.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "cmd/kube/cluster.h"
+#include "edge/model/ports.h"
+
+#define COUNT(rows) (sizeof(rows) / sizeof((rows)[0]))
+#define HTTP "{'port':80,'nodePort':30080}"
+#define POD(address, conditions)                                                                   \
+	"{'nodeName':'here','addresses':['10.244.0." #address "'],'conditions':{" conditions "}}"
+#define LEAVING "'ready':false,'terminating':true"
+
+static const struct conf_kubernetes conf = {
+	.allow = {"shop/*", "*/open"}, .allow_count = 2, .class = "edge", .node = "here"};
+
+/* The text has single quotes in place of double ones. */
+__attribute__((format(printf, 1, 2))) static json_t *parse(const char *fmt, ...)
+{
+	char text[4096];
+	json_t *json;
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	for (char *quote = text; (quote = strchr(quote, '\''));)
+		*quote = '"';
+	json = json_loads(text, 0, NULL); /* of two equal keys, the later one counts */
+	if (!json)
+		fail_msg("not JSON: %s", text);
+	return json;
+}
+
+static void put(struct kube_cluster *c, enum kube_kind kind, json_t *object)
+{
+	struct err e;
+
+	assert_int_equal(kube_cluster_put(c, kind, object, false, &e), 0);
+	json_decref(object);
+}
+
+/* The texts add keys to a Service that is served. */
+static struct kube_cluster begin(const char *metadata, const char *spec)
+{
+	struct kube_cluster c = {.conf = &conf};
+	json_t *mesh = parse(
+		"{'services':[{'name':'web','vips':['192.0.2.1','2001:db8::1'],'ports':['tcp/80']},"
+		"{'name':'open','vips':['192.0.2.2'],'ports':['tcp/80'],'hash':'source'},"
+		"{'name':'dns','vips':['192.0.2.3'],'ports':['tcp/53','udp/53']}]}");
+
+	kube_cluster_set_mesh(&c, mesh);
+	json_decref(mesh);
+	put(&c, KUBE_SERVICES,
+	    parse("{'metadata':{'namespace':'shop','name':'web'%s},'spec':{'type':'LoadBalancer',"
+		  "'loadBalancerClass':'edge','externalTrafficPolicy':'Local',"
+		  "'healthCheckNodePort':31000,'ports':[" HTTP "]%s}}",
+		  metadata, spec));
+	return c;
+}
+
+static void put_slice(struct kube_cluster *c, const char *name, const char *endpoints)
+{
+	put(c, KUBE_SLICES,
+	    parse("{'metadata':{'namespace':'shop','name':'%s','labels':{"
+		  "'kubernetes.io/service-name':'web'}},'endpoints':[%s]}",
+		  name, endpoints));
+}
+
+/* The node's only entry, or one without a service if there is none. */
+static struct container_entry reported(struct kube_cluster *c)
+{
+	const struct ip_addr address[KUBE_FAMILIES] = {
+		ip_from_bytes(AF_INET, (const uint8_t[]){10, 0, 0, 5})};
+	struct container_report report = {0};
+	struct container_entry en = {0};
+
+	kube_cluster_count(c);
+	assert_int_equal(kube_cluster_report(c, address, &report), 0);
+	assert_in_range(report.count, 0, 1);
+	if (report.count)
+		en = report.entry[0];
+	free(report.entry);
+	return en;
+}
+
+static void test_service_when_declared_then_a_reason_and_addresses(void **state)
+{
+	static const struct {
+		const char *metadata, *spec, *reason;
+		size_t addresses;
+	} row[] = {
+		{"", "", "Served", 1},
+		{"", ",'ipFamilies':['IPv6','IPv4']", "Served", 2},
+		{"", ",'loadBalancerIP':'192.0.2.1'", "Served", 1},
+		{",'annotations':{'edge.service':'web,open'}", "", "Served", 2},
+		{",'annotations':{'edge.example.com/x':'y'}", "", "Served", 1},
+		{",'namespace':'lab','name':'open'", ",'sessionAffinity':'ClientIP'", "Served", 1},
+		{"", ",'externalTrafficPolicy':'Cluster'", "ClientAddressHidden", 1},
+		{"", ",'ports':[" HTTP ",{'port':81,'nodePort':30081}]", "PortNotPublished", 1},
+		{",'annotations':{'edge.wieght':'5'}", "", "InvalidAnnotation", 1},
+		{",'annotations':{'edge.check':'exec:/bin/true'}", "", "InvalidAnnotation", 1},
+		{",'annotations':{'edge.check':'tcp:22'}", "", "InvalidAnnotation", 1},
+		{",'annotations':{'edge.port':'22'}", "", "InvalidAnnotation", 1},
+		{",'annotations':{'edge.service':'Not A Name'}", "", "InvalidAnnotation", 0},
+		{",'namespace':'lab'", "", "NotAllowed", 0},
+		{",'namespace':'lab','annotations':{'edge.service':'open,web'}", "", "NotAllowed",
+		 0},
+		{",'name':'missing'", "", "NoEdgeService", 0},
+		{"", ",'loadBalancerSourceRanges':['10.0.0.0/8']", "SourceRangesNotEnforced", 0},
+		{",'annotations':{'service.beta.kubernetes.io/load-balancer-source-ranges':'::/0'}",
+		 "", "SourceRangesNotEnforced", 0},
+		{"", ",'sessionAffinity':'ClientIP'", "AffinityNotEnforced", 0},
+		{"", ",'ports':[{'port':80,'nodePort':30080,'protocol':'SCTP'}]",
+		 "UnsupportedPorts", 0},
+		{"", ",'ports':[{'port':80}]", "NoNodePort", 0},
+		{",'name':'dns'", ",'ports':[{'port':53,'nodePort':30053}]", "PortMissing", 0},
+		{"", ",'loadBalancerIP':'192.0.2.2'", "AddressNotAvailable", 0},
+		{",'name':'open'", ",'ipFamilies':['IPv6']", "AddressNotAvailable", 0},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(row); i++) {
+		struct kube_cluster c = begin(row[i].metadata, row[i].spec);
+		const struct kube_status *got = &c.services->wanted;
+
+		if (strcmp(got->reason, row[i].reason) != 0 ||
+		    got->ingress_count != row[i].addresses || got->is_served != !!row[i].addresses)
+			fail_msg("row %zu: got %s (%s) with %zu addresses", i, got->reason,
+				 got->message, got->ingress_count);
+		kube_cluster_free(&c);
+	}
+}
+
+static void test_service_when_of_another_class_or_type_then_ignored(void **state)
+{
+	static const char *const row[] = {",'loadBalancerClass':'example.com/edge'",
+					  ",'loadBalancerClass':null", ",'type':'NodePort'"};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(row); i++) {
+		struct kube_cluster c = begin("", row[i]);
+
+		assert_null(c.services);
+		kube_cluster_free(&c);
+	}
+}
+
+static void test_pods_when_in_two_slices_then_weight_and_state(void **state)
+{
+	static const struct {
+		const char *first, *second;
+		unsigned weight; /* 0: no backend */
+		bool is_stopping, is_terminating;
+	} row[] = {
+		{POD(1, ""), POD(2, "'ready':true") "," POD(3, ""), 30, false, false},
+		{POD(1, ""), POD(1, "'ready':false"), 10, false, false},
+		{POD(1, ""), POD(2, LEAVING), 10, false, false},
+		{POD(1, LEAVING), POD(2, LEAVING), 20, true, true},
+		{POD(1, LEAVING ",'serving':false"), POD(2, "'ready':false"), 10, true, false},
+		{"{'nodeName':'there','addresses':['10.244.1.1']}", "", 0, false, false},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(row); i++) {
+		struct kube_cluster c = begin("", "");
+		struct container_entry en;
+
+		put_slice(&c, "a", row[i].first);
+		put_slice(&c, "b", row[i].second);
+		en = reported(&c);
+		if (en.settings.weight != row[i].weight ||
+		    en.container.is_stopping != row[i].is_stopping ||
+		    en.settings.intake.is_terminating != row[i].is_terminating)
+			fail_msg("row %zu: got the weight %u", i, en.settings.weight);
+		kube_cluster_free(&c);
+	}
+}
+
+static void test_list_when_it_ends_then_what_it_lacks_is_gone(void **state)
+{
+	struct kube_cluster c = begin("", "");
+
+	(void)state;
+	put_slice(&c, "a", POD(1, ""));
+	put_slice(&c, "b", POD(2, ""));
+	kube_cluster_begin_list(&c, KUBE_SLICES);
+	put_slice(&c, "a", POD(1, ""));
+	assert_int_equal(reported(&c).settings.weight, 20);
+	kube_cluster_end_list(&c, KUBE_SLICES);
+	assert_int_equal(reported(&c).settings.weight, 10);
+	kube_cluster_free(&c);
+}
+
+static void test_ports_when_one_number_has_two_protocols_then_each_has_its_node_port(void **state)
+{
+	const struct model_service dns = {
+		.port = {{IPPROTO_TCP, {53, 53}, 0}, {IPPROTO_UDP, {53, 53}, 0}}, .port_count = 2};
+	struct kube_cluster c = begin(",'annotations':{'edge.service':'dns'}",
+				      ",'ports':[{'port':53,'nodePort':30001,'protocol':'UDP'},{'"
+				      "port':53,'nodePort':30002}]");
+	struct model_backend b = {
+		.service = "dns", .port = 30001, .weight = 1, .is_portless = true};
+	uint8_t record[1024];
+	struct model_ports got;
+	int len;
+
+	(void)state;
+	put_slice(&c, "a", POD(1, ""));
+	b.addr = reported(&c).addr[0];
+	b.port_map = reported(&c).port_map;
+	len = model_backend_encode(&b, record, sizeof(record));
+	assert_true(len > 0);
+	assert_int_equal(model_backend_decode(record, (size_t)len, &b), 0);
+	got = model_backend_ports(&b, &dns);
+	assert_int_equal(got.count, 2);
+	assert_int_equal(got.port[0].to, 30002);
+	assert_int_equal(got.port[1].to, 30001);
+	kube_cluster_free(&c);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_service_when_declared_then_a_reason_and_addresses),
+		cmocka_unit_test(test_service_when_of_another_class_or_type_then_ignored),
+		cmocka_unit_test(test_pods_when_in_two_slices_then_weight_and_state),
+		cmocka_unit_test(test_list_when_it_ends_then_what_it_lacks_is_gone),
+		cmocka_unit_test(
+			test_ports_when_one_number_has_two_protocols_then_each_has_its_node_port),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
