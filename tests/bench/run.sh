@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# All benchmarks, or the parts named: prog, cpus, live, mesh, containers, labels, peers, queries, idle, proxy, outbound, load, startup, changes, guard, autoscaling, terminal. Each prints its own results.
+# All benchmarks, or the parts named: prog, cpus, live, mesh, containers, labels, peers, queries, idle, proxy, outbound, load, startup, changes, guard, autoscaling, terminal, kubernetes. Each prints its own results.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 OUT=${OUT:-build/std}
@@ -22,13 +22,14 @@ for part in $parts; do
 	guard) tests/bench/guard.sh ;;
 	autoscaling) tests/bench/autoscaling.sh ;;
 	terminal) tests/bench/terminal.sh ;;
+	kubernetes) tests/bench/kubernetes.sh ;;
 	idle) tests/bench/idle.sh ;;
 	proxy) tests/bench/proxy.sh ;;
 	mesh) tests/bench/mesh.sh ;;
 	containers) tests/bench/containers.sh ;;
 	labels) tests/bench/labels.sh ;;
 	*)
-		echo "bench: part: got $part, want prog, cpus, live, mesh, containers, labels, peers, queries, idle, proxy, outbound, load, startup, changes, guard, autoscaling, terminal" >&2
+		echo "bench: part: got $part, want prog, cpus, live, mesh, containers, labels, peers, queries, idle, proxy, outbound, load, startup, changes, guard, autoscaling, terminal, kubernetes" >&2
 		exit 2
 		;;
 	esac
