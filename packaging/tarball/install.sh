@@ -131,6 +131,7 @@ roll_back() {
 	trap '' HUP INT TERM PIPE
 	set +e
 	each_file restore_file
+	rm -f $installed.new 2>/dev/null
 	for directory in $created; do rmdir "$directory" 2>/dev/null; done
 	$is_suitable && echo 'edge: the installation failed, and was undone' >&2
 	exit 1
@@ -149,16 +150,14 @@ remove_listed() {
 	done
 }
 
-# Deletes the files that only the previous version had, and writes the new list.
-record_files() {
-	touch $installed
-	{
-		each_file print_target
-		for directory in $created; do echo "$directory"; done
-		sed -n '\,/$,p' $installed
-	} | sort -u >$installed.new
-	grep -vxFf $installed.new $installed | remove_listed
-	mv $installed.new $installed
+list_paths() {
+	each_file print_target
+	for directory in $created; do echo "$directory"; done
+	! has_tarball || sed -n '\,/$,p' $installed
+}
+
+remove_previous_files() {
+	! has_tarball || grep -vxFf $installed.new $installed | remove_listed
 	each_file print_old | xargs rm -f
 }
 
@@ -167,6 +166,7 @@ replace_files() {
 	trap roll_back EXIT
 	trap 'exit 1' HUP INT TERM PIPE
 	each_file copy_file
+	list_paths | sort -u >$installed.new
 	check_programs
 	systemd-sysusers "$here/files/lib/sysusers.d/edge.conf"
 	# From here on, a lost SSH session must not stop the script.
@@ -174,7 +174,8 @@ replace_files() {
 	each_file rename_file
 	trap - EXIT
 	rm -f $finished
-	record_files
+	remove_previous_files
+	mv $installed.new $installed
 }
 
 # ---- Commands

@@ -73,9 +73,23 @@ for name in vps home; do ok "$name serves its status page" soon lab_in $name cur
 ok 'an HTTP check passes' eval 'on vps sh -ec "edgectl service add web --vip shared --port tcp/80
 	edgectl backend add web 203.0.113.10:8080 --check http" && soon has_passing_check'
 
+# home changes to the other kind of installation, as the guide describes.
+declare -A installed=([vps]=$kind)
+if [ "$kind" = package ]; then
+	installed[home]=tarball
+	ok 'home removes the package' on home apt-get remove -y edge
+	ok '... installs the tarball' eval "follow_guide home 'tar -xf' && follow_guide home 'sh edge_'"
+	ok '... and purges the package, which keeps the node' eval 'purge_package home && on home systemctl is-enabled edged'
+else
+	installed[home]=package
+	ok 'home removes the tarball' on home /usr/local/lib/edge/install.sh --uninstall
+	install_package home
+fi
+ok '... and serves its clients again' soon prints "you are $CLIENT" client 'echo hello | socat - TCP:203.0.113.10:7000'
+
 for name in home vps; do
 	ok "$name leaves the mesh" on $name edgectl mesh leave --yes
-	ok '... and is purged' "purge_$kind" $name
+	ok '... and is purged' "purge_${installed[$name]}" $name
 	ok '... completely' is "$(on $name find /etc /usr /var/lib /sys/fs/bpf -name edge -o -name 'edgefwd*' -o -name edgectl)" ''
 done
 tap_end
