@@ -44,7 +44,7 @@ for package in "$work"/cache/archives/*.deb; do
 	printf '%s\nStatus: install ok installed\n\n' "$(dpkg-deb -f "$package")" >>"$work/root/var/lib/dpkg/status"
 done
 # A cross-compiler would follow an absolute link out of the folder.
-find "$work/root/usr/lib" -name '*.so' -lname '/*' -printf '%p %l\n' |
+find "$work/root" -name '*.so*' -lname '/*' -printf '%p %l\n' |
 	while read -r link target; do ln -sfr "$work/root$target" "$link"; done
 echo "${packages[*]}" >"$work/root/.packages"
 rm -rf "$dir"
