@@ -20,6 +20,7 @@
 #include "cmd/config/machine.h"
 #include "edge/forwarder/wanted/facts.h"
 #include "edge/os/run.h"
+#include "edge/os/sysctl.h"
 #include "edge/os/udp_connect.h"
 #include "gossip/os/file.h"
 
@@ -133,8 +134,10 @@ static void look_at_programs(struct doctor *d)
 		return;
 	if (run_program_within(LOAD_S, check, NULL, d->output, OUTPUT_BYTES, &e)) {
 		find(d, BAD,
-		     "Correct the error that is printed above. `systemctl status edgefwd` also "
-		     "shows it.",
+		     mesh_is_in_image()
+			     ? "Correct the error that is printed above."
+			     : "Correct the error that is printed above. `systemctl status "
+			       "edgefwd` also shows it.",
 		     "edgefwd cannot run on this machine with the settings in %s", d->path);
 		return;
 	}
@@ -161,8 +164,20 @@ static void look_at_bpffs(struct doctor *d)
 	struct statfs s;
 
 	if (statfs("/sys/fs/bpf", &s) || (unsigned long)s.f_type != BPF_MAGIC)
-		find(d, WORTH_A_LOOK, "Start edgefwd, which mounts it.",
+		find(d, mesh_is_in_image() ? BAD : WORTH_A_LOOK,
+		     mesh_is_in_image() ? "Mount one on the host, and pass it to the container."
+					: "Start edgefwd, which mounts it.",
 		     "no BPF file system at /sys/fs/bpf");
+}
+
+static void look_at_sysctls(struct doctor *d)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/ipv4/conf/lo/forwarding", sysctl_net_dir());
+	if (mesh_is_in_image() && access(path, W_OK))
+		find(d, WORTH_A_LOOK, "Mount the host's /proc/sys/net there.",
+		     "edgefwd cannot change the kernel's network settings in %s", sysctl_net_dir());
 }
 
 static void look_at_tools(struct doctor *d)
@@ -443,8 +458,9 @@ static void look_at_daemon(struct doctor *d, const char *socket_path)
 		char why[MACHINE_TEXT_MAX];
 
 		find(d, BAD,
-		     d->has_conf && machine_is_copy(&d->conf, why)
-			     ? why
+		     d->has_conf && machine_is_copy(&d->conf, why) ? why
+		     : mesh_is_in_image()
+			     ? "Read the container's log."
 			     : "Check `systemctl status edged` and `journalctl -u edged`.",
 		     "%s", e.text);
 		ctl_disconnect(c);
@@ -472,6 +488,7 @@ static void look_at_everything(struct doctor *d, const char *socket_path)
 	look_at_programs(d);
 	look_at_xdp(d);
 	look_at_bpffs(d);
+	look_at_sysctls(d);
 	look_at_tools(d);
 	look_at_ipv6(d);
 	look_at_mtu(d);
@@ -483,9 +500,24 @@ static void look_at_everything(struct doctor *d, const char *socket_path)
 	look_at_daemon(d, socket_path);
 }
 
+static void look_at_readiness(struct doctor *d, const char *socket_path)
+{
+	struct ctl_client *c = NULL;
+	const msgpack_object *status;
+	struct err e = {0};
+
+	if (ctl_connect(socket_path, &c, &e) || ectl_brief_status(c, &status, &e))
+		find(d, BAD, NULL, "%s", e.text);
+	else if (!ectl_bool(ectl_get(status, "forwarder"), "is_up"))
+		find(d, BAD, NULL, "edged is not connected to edgefwd");
+	else
+		find(d, GOOD, NULL, "edged and edgefwd are running");
+	ctl_disconnect(c);
+}
+
 struct doctor_options {
 	const char *conf_path;
-	bool is_kernel_only;
+	bool is_kernel_only, is_readiness_only;
 };
 
 /* ---- other nodes */
@@ -518,6 +550,9 @@ static int check(struct ectl_line *l, struct err *e)
 
 	if (o->is_kernel_only && (l->node || l->is_all))
 		return err_set(e, -EINVAL, "--kernel cannot be used with --node or --all");
+	if (o->is_readiness_only && (l->node || l->is_all || o->is_kernel_only || o->conf_path))
+		return err_set(e, -EINVAL,
+			       "--ready cannot be used with --node, --all, --kernel or a file");
 	if (o->conf_path && (l->node || l->is_all))
 		return err_set(e, -EINVAL,
 			       "with --node or --all, each node checks the configuration that it "
@@ -535,12 +570,19 @@ static int run_doctor(const struct ectl_line *l, struct ctl_client *c, enum ectl
 	is_brief = l->is_all;
 	if (l->node || l->is_all)
 		return ectl_ask_nodes(l, c, ret_exit, e);
+	/* A container beside the node's has neither its files nor its privileges, so every finding would be wrong. */
+	if (mesh_is_in_image() && geteuid() != 0 && !o->is_readiness_only) {
+		(void)err_set(e, -EPERM, "run doctor as root in the container that runs edgefwd");
+		return CTL_REFUSED;
+	}
 	d = (struct doctor){.path = o->conf_path ? o->conf_path : CONF_PATH,
 			    .is_json = l->is_json,
 			    .output = ectl_need(calloc(1, OUTPUT_BYTES)),
 			    .findings = ectl_need(json_array())};
 	if (o->is_kernel_only)
 		look_at_kernel(&d);
+	else if (o->is_readiness_only)
+		look_at_readiness(&d, l->socket);
 	else
 		look_at_everything(&d, l->socket);
 	if (d.is_json)
@@ -562,6 +604,8 @@ const struct ectl_command ectl_doctor_commands[] = {
 			 .is_optional = true}},
 	 .option = {{"kernel", NULL, "check only the kernel, which needs no configuration",
 		     ECTL_OWN(struct doctor_options, is_kernel_only)},
+		    {"ready", NULL, "check only that both daemons run, for a readiness probe",
+		     ECTL_OWN(struct doctor_options, is_readiness_only)},
 		    ECTL_NODE_OPTIONS("check every node, and show only the warnings and faults")},
 	 .options_bytes = sizeof(struct doctor_options),
 	 .method = "doctor",

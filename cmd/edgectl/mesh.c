@@ -105,6 +105,9 @@ static int check_node(struct ectl_line *l, struct err *e)
 		return e->code;
 	if (o->replace && (o->name || o->is_no_start))
 		return err_set(e, -EINVAL, "--replace cannot be used with --name or --no-start");
+	if (o->is_reconfigure && !o->is_no_start)
+		return err_set(e, -EINVAL,
+			       "--reconfigure requires --no-start; restart the daemons afterwards");
 	if (o->ephemeral_s && o->replace)
 		return err_set(e, -EINVAL, "--ephemeral cannot be used with --replace");
 	if (o->mtu && o->mtu < MESH_MTU_MIN)
@@ -191,6 +194,9 @@ static void show_tokens(const msgpack_object *r)
 	 NODE(mtu), .max = MESH_MTU_MAX},                                                          \
 	{"if-needed", NULL, "succeed if this machine already has these settings, and fail if it has others", \
 	 NODE(is_if_needed)},                                                                      \
+	{"reconfigure", NULL, "like --if-needed, but rewrite edge.conf if it has other settings",  \
+	 NODE(is_reconfigure)},                                                                    \
+	{"append", "FILE", "add the sections in this file to edge.conf", NODE(append)},            \
 	{"no-start", NULL, "write /etc/edge, but do not start the daemons", NODE(is_no_start)}
 /* clang-format on */
 

@@ -5,7 +5,9 @@
 
 #include <net/if.h>
 #include <signal.h>
+#include <stdlib.h>
 
+#include "cmd/config/conf.h"
 #include "cmd/edgectl/edgectl.h"
 #include "cmd/mesh/token.h"
 #include "edge/forwarder/wireguard/mesh_device.h"
@@ -18,10 +20,17 @@
 #define MESH_USER "edge" /* edged's user, and its group */
 #define MESH_JOIN_COMMAND "edgectl mesh join "
 
+/* The image of packaging/image sets this variable. It has no systemd. */
+static inline bool mesh_is_in_image(void)
+{
+	return getenv("EDGE_IMAGE");
+}
+
 /* The options of `mesh init` and `mesh join`. A text that was not given is NULL. */
 struct mesh_node_options {
 	const char *region, *name, *endpoint;
 	const char *announce, *segment, *floating_hook;
+	const char *append;	     /* a file with further lines for MESH_CONF */
 	const char *cluster;	     /* init only */
 	const char *token, *replace; /* join only */
 	struct ectl_texts public_if, vip_prefix, share, uplink, bridge, containers;
@@ -29,7 +38,7 @@ struct mesh_node_options {
 	uint64_t ephemeral_s; /* join only */
 	uint64_t uses;	      /* init only */
 	bool is_ipv4;	      /* init only */
-	bool is_no_start, is_if_needed;
+	bool is_no_start, is_if_needed, is_reconfigure;
 };
 struct mesh_invite_options {
 	uint64_t seconds;
@@ -66,6 +75,7 @@ int mesh_leave(const struct ectl_line *l, struct ctl_client *none, enum ectl_exi
 
 /* ---- mesh_setup.c */
 #define MESH_CANDIDATES_MAX 32
+#define MESH_APPENDED_BYTES 16384
 struct mesh_setup { /* of a node that is to be */
 	char name[MODEL_NAME_MAX], region[MODEL_NAME_MAX], cluster[MODEL_NAME_MAX];
 	char uplink[32]; /* where its default route leads; "" = none */
@@ -83,7 +93,8 @@ struct mesh_setup { /* of a node that is to be */
 	/* The token's inviters, once for each of their addresses. After mesh_ask(), the first one has admitted the node. */
 	struct mesh_inviter inviter[MESH_CANDIDATES_MAX];
 	size_t inviter_count;
-	bool is_returning; /* the node runs, and `addr` is its address */
+	char appended[MESH_APPENDED_BYTES]; /* the text of --append */
+	bool is_returning;		    /* the node runs, and `addr` is its address */
 };
 /* Collects the node's settings and runs all local checks; it writes nothing. token is NULL for the first node. The address and
  * the cluster key are final only for the first node. */
@@ -92,6 +103,10 @@ int mesh_setup_begin(const struct mesh_node_options *o, const struct mesh_token 
 /* Does MESH_CONF have what these options would write? -EEXIST names a difference. token is NULL for `mesh init`. */
 int mesh_setup_compare(const struct mesh_node_options *o, const struct mesh_token *token,
 		       struct err *e);
+/* Rewrites MESH_CONF, which holds `old`, for these options. The node keeps its keys, its address and its first peer.
+ * Returns 1 if the file has changed, 0, or a negative errno. */
+int mesh_setup_rewrite(const struct mesh_node_options *o, const struct mesh_token *token,
+		       const struct conf *old, struct err *e);
 /* Configuration and keys into /etc/edge: all of them, or none. */
 int mesh_setup_write(const struct mesh_setup *s, struct err *e);
 /* Lets the ephemeral node return with this token from now on. Returns 1 if it had another token, 0, or a negative errno. */
@@ -118,6 +133,8 @@ int mesh_setup_reach(struct mesh_setup *s, struct err *e);
 /* ---- mesh_checks.c */
 int mesh_check_machine(struct err *e); /* what does not depend on the options */
 int mesh_check_node(const struct mesh_setup *s, struct err *e);
+int mesh_check_settings(const struct mesh_setup *s,
+			struct err *e); /* what also suits a running node */
 int mesh_check_ipv6(struct err *e);
 /* Names the links that XDP interrupts with the settings in MESH_CONF. action: "attaching" or "detaching". */
 void mesh_warn_of_resets(const char *action);

@@ -241,12 +241,11 @@ static int check_hook(const char *path, struct err *e)
 	return path ? floating_hook_check(&hook, &uid, &gid, e) : 0;
 }
 
-int mesh_check_node(const struct mesh_setup *s, struct err *e)
+int mesh_check_settings(const struct mesh_setup *s, struct err *e)
 {
 	const struct mesh_node_options *o = s->options;
 
-	if ((!ip_is_v4(&s->addr) && mesh_check_ipv6(e)) || check_identity(e) ||
-	    check_interfaces(&o->public_if, "--public", false, e) ||
+	if (check_interfaces(&o->public_if, "--public", false, e) ||
 	    check_interfaces(&o->uplink, "--uplink", false, e) ||
 	    check_interfaces(&o->bridge, "--bridge", true, e) || check_hook(o->floating_hook, e))
 		return e->code;
@@ -262,6 +261,14 @@ int mesh_check_node(const struct mesh_setup *s, struct err *e)
 			e, -ENODEV,
 			"this machine has no default route: name the interface that leads to "
 			"other nodes with --uplink INTERFACE");
+	return 0;
+}
+
+int mesh_check_node(const struct mesh_setup *s, struct err *e)
+{
+	if ((!ip_is_v4(&s->addr) && mesh_check_ipv6(e)) || check_identity(e) ||
+	    mesh_check_settings(s, e))
+		return e->code;
 	return check_ports(s, e);
 }
 

@@ -14,11 +14,11 @@
 #include "edge/forwarder/wireguard/mesh_device.h"
 #include "edge/os/resolve.h"
 #include "edge/os/run.h"
+#include "edge/os/sysctl.h"
 #include "edge/os/udp_connect.h"
 #include "gossip/crypto/seal.h"
 #include "edge/base/duration.h"
 #include "edge/base/underlay.h"
-#include "gossip/os/file.h"
 
 #define DEVICE UNDERLAY_JOIN_DEVICE
 #define ASK_MS 500
@@ -157,7 +157,7 @@ static int device_make(const struct mesh_token *t, const struct mesh_inviter *vi
 	if (!rc)
 		rc = RUN(e, "ip", "link", "set", "dev", DEVICE, "up");
 	if (!is_v6) /* Without the setting, only a strict filter beside a running node drops the response. */
-		(void)file_set("/proc/sys/net/ipv4/conf/" DEVICE "/rp_filter", "2", 1);
+		(void)sysctl_net_set("ipv4/conf/" DEVICE "/rp_filter", "2");
 	explicit_bzero(secret, sizeof(secret));
 	return rc;
 }

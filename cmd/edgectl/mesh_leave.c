@@ -106,6 +106,11 @@ int mesh_leave(const struct ectl_line *l, struct ctl_client *none, enum ectl_exi
 		(void)err_set(
 			e, -EPERM,
 			"only root can take a machine out of its mesh: run the command with sudo");
+	else if (mesh_is_in_image())
+		(void)err_set(
+			e, -EINVAL,
+			"in a container, stop the node and run the image's command 'leave'; in "
+			"Kubernetes, give the node the label edge-leave");
 	else if (!o->is_confirmed)
 		(void)err_set(e, -EINVAL,
 			      "this command stops edged and edgefwd, and deletes "

@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <net/if_arp.h>
 #include <pwd.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -20,7 +21,7 @@
 #include "edge/os/udp_connect.h"
 #include "gossip/os/file.h"
 
-#define CONF_BYTES 8192
+#define CONF_BYTES (8192 + MESH_APPENDED_BYTES)
 #define NAME_RULE "1 to 31 lower-case letters, digits and hyphens, with no hyphen at either end"
 
 enum { WIREGUARD_KEY, CLUSTER_KEY, NEW_CONF, FILE_COUNT };
@@ -180,6 +181,24 @@ static int read_names(struct mesh_setup *s, struct err *e)
 
 /* ---- the files */
 
+/* The file may be a pipe. */
+static int read_appended(struct mesh_setup *s, struct err *e)
+{
+	const char *name = s->options->append;
+	FILE *f = name ? fopen(name, "re") : NULL;
+	size_t len = f ? fread(s->appended, 1, sizeof(s->appended), f) : 0;
+	int rc = 0;
+
+	if (name && (!f || ferror(f)))
+		rc = err_set(e, -errno, "--append: cannot read %.100s: %s", name, strerror(errno));
+	else if (len == sizeof(s->appended) || strlen(s->appended) != len)
+		rc = err_set(e, -EINVAL, "--append: expected text of less than %zu bytes in %.100s",
+			     sizeof(s->appended), name);
+	if (f)
+		fclose(f);
+	return rc;
+}
+
 /* owner 0: root */
 static int write_file_of(uid_t owner, const char *name, mode_t mode, const char *text,
 			 struct err *e)
@@ -240,13 +259,15 @@ static void write_conf(const struct mesh_setup *s, const char *key_file, FILE *f
 						 endpoint));
 	if (o->mtu)
 		fprintf(f, "mtu = %u\n", (unsigned int)o->mtu);
-	if (t) {
+	if (s->inviter_count) {
+		bool is_silent = (t && t->is_reverse) || (ip_is_zero(&s->inviter->endpoint) &&
+							  !s->inviter->endpoint_name[0]);
+
 		fprintf(f, "seed = %s\n", ip_port_text(&s->inviter->addr, s->inviter->port, addr));
 		fprintf(f, "peer = %s %s %s\n", mesh_key_text(s->inviter->wg_pub, key),
-			t->is_reverse
-				? "none"
-				: endpoint_text(s->inviter->endpoint_name, &s->inviter->endpoint,
-						s->inviter->endpoint_port, endpoint),
+			is_silent ? "none"
+				  : endpoint_text(s->inviter->endpoint_name, &s->inviter->endpoint,
+						  s->inviter->endpoint_port, endpoint),
 			ip_text(&s->inviter->addr, addr));
 	}
 	if (s->has_summaries)
@@ -272,6 +293,8 @@ static void write_conf(const struct mesh_setup *s, const char *key_file, FILE *f
 	if (o->containers.count)
 		fputs("\n[containers]\n", f);
 	write_list(f, "allow", &o->containers);
+	if (s->appended[0])
+		fprintf(f, "\n%s\n", s->appended);
 }
 
 /* The daemons read in it, as others than root: whatever the umask is. */
@@ -418,7 +441,8 @@ int mesh_setup_begin(const struct mesh_node_options *o, const struct mesh_token 
 			e, -EINVAL,
 			"--ephemeral cannot be used with a token from 'mesh invite --endpoint'");
 	if ((token && mesh_list_inviters(s, e)) || mesh_lock_setup(e) || mesh_check_machine(e) ||
-	    read_names(s, e) || read_endpoint(s, e) || mesh_setup_reach(s, e))
+	    read_names(s, e) || read_appended(s, e) || read_endpoint(s, e) ||
+	    mesh_setup_reach(s, e))
 		return e->code;
 	find_uplink(s->uplink, sizeof(s->uplink));
 	mesh_key_new(s->secret, s->pub);
@@ -430,19 +454,89 @@ int mesh_setup_begin(const struct mesh_node_options *o, const struct mesh_token 
 	return mesh_check_node(s, e) || try_conf(s, e) ? e->code : 0;
 }
 
+/* ---- a node that is set up */
+
+/* Collects what the options state, and detects neither an endpoint nor an uplink. */
+static int read_options(const struct mesh_node_options *o, const struct mesh_token *token,
+			struct mesh_setup *s, struct err *e)
+{
+	*s = (struct mesh_setup){.options = &s->completed, .completed = *o, .token = token};
+	if (o->replace)
+		s->completed.name = o->replace;
+	s->is_behind_nat = o->endpoint && !strcmp(o->endpoint, "none");
+	if (read_names(s, e) || read_appended(s, e) ||
+	    (o->endpoint && !s->is_behind_nat && take_endpoint(s, o->endpoint, e)))
+		return e->code;
+	return mesh_setup_reach(s, e);
+}
+
+/* Takes over what the first set-up has detected or was told by the mesh. */
+static void inherit(struct mesh_setup *s, const struct conf *old)
+{
+	s->addr = old->mesh_addr[0];
+	memcpy(s->pub, old->wg_pub, sizeof(s->pub));
+	s->has_summaries = old->has_summaries;
+	if (!s->options->endpoint) {
+		s->is_behind_nat = old->is_behind_nat;
+		s->endpoint = old->wg_endpoint;
+		s->endpoint_port = old->wg_endpoint_port;
+		memcpy(s->endpoint_name, old->wg_endpoint_name, sizeof(s->endpoint_name));
+	}
+	find_uplink(s->uplink, sizeof(s->uplink));
+	if (!s->uplink[0] || interface_type(s->uplink) != ARPHRD_ETHER)
+		memcpy(s->uplink, old->uplink[0], sizeof(s->uplink));
+	if (!s->token || !old->seed_count || !old->peer_count)
+		return;
+	s->inviter_count = 1;
+	s->inviter->addr = old->peer->addr;
+	s->inviter->port = old->seed->port;
+	s->inviter->endpoint = old->peer_endpoint->addr;
+	s->inviter->endpoint_port = old->peer_endpoint->port;
+	memcpy(s->inviter->endpoint_name, old->peer_endpoint->name, ENDPOINT_NAME_MAX);
+	memcpy(s->inviter->wg_pub, old->peer->wg_pub, sizeof(s->inviter->wg_pub));
+}
+
+int mesh_setup_rewrite(const struct mesh_node_options *o, const struct mesh_token *token,
+		       const struct conf *old, struct err *e)
+{
+	char conf[CONF_BYTES], present[CONF_BYTES];
+	struct mesh_setup s;
+	int rc;
+
+	if (!conf_has_backup_dir(old))
+		return err_set(e, -EEXIST,
+			       "--reconfigure: 'edgectl mesh' has not written " MESH_CONF
+			       "; edit the file instead");
+	if (mesh_lock_setup(e) || read_options(o, token, &s, e))
+		return e->code;
+	if (strcmp(s.cluster, old->cluster) != 0)
+		return err_set(e, -EEXIST,
+			       "this machine belongs to the mesh %s, and cannot move to %s",
+			       old->cluster, s.cluster);
+	inherit(&s, old);
+	if (conf_text(&s, path[CLUSTER_KEY], conf, e))
+		return e->code;
+	if (file_read(MESH_CONF, 0, present, sizeof(present)) >= 0 && !strcmp(conf, present))
+		return 0;
+	if (mesh_check_settings(&s, e) || try_conf(&s, e))
+		return e->code;
+	rc = file_create(MESH_CONF, conf, strlen(conf),
+			 (struct file_options){.mode = 0644, .flags = FILE_REPLACE});
+	if (rc)
+		return err_set(e, rc, "cannot write " MESH_CONF ": %s", strerror(-rc));
+	if (!o->ephemeral_s)
+		(void)unlink(MESH_TOKEN_FILE); /* only an ephemeral node has one */
+	return 1;
+}
+
 int mesh_setup_compare(const struct mesh_node_options *o, const struct mesh_token *token,
 		       struct err *e)
 {
-	struct mesh_setup s = {.options = &s.completed, .completed = *o, .token = token};
 	char conf[CONF_BYTES], conf_path[32];
+	struct mesh_setup s;
 	int fd, rc;
 
-	if (o->replace)
-		s.completed.name = o->replace;
-	s.is_behind_nat = o->endpoint && !strcmp(o->endpoint, "none");
-	if (read_names(&s, e) ||
-	    (o->endpoint && !s.is_behind_nat && take_endpoint(&s, o->endpoint, e)) ||
-	    mesh_setup_reach(&s, e) || conf_text(&s, path[CLUSTER_KEY], conf, e))
+	if (read_options(o, token, &s, e) || conf_text(&s, path[CLUSTER_KEY], conf, e))
 		return e->code;
 	fd = memory_file(conf, conf_path);
 	if (fd < 0)

@@ -31,8 +31,10 @@ static bool is_started(const struct ectl_line *l, struct err *e)
 		      stderr);
 	mesh_warn_of_resets("attaching");
 	if (o->is_no_start) {
-		mesh_say(l, "wrote /etc/edge; start the node with 'systemctl enable --now edgefwd "
-			    "edged'");
+		mesh_say(l, "wrote /etc/edge%s",
+			 mesh_is_in_image()
+				 ? ""
+				 : "; start the node with 'systemctl enable --now edgefwd edged'");
 		return false;
 	}
 	if (!run_program_within(START_S, enable, NULL, NULL, 0, e) &&
@@ -158,7 +160,7 @@ static int report_join(const struct ectl_line *l, struct ctl_client *c, struct e
 
 static bool is_repeated(const struct mesh_node_options *o)
 {
-	return o->is_if_needed && !access(MESH_CONF, F_OK);
+	return (o->is_if_needed || o->is_reconfigure) && !access(MESH_CONF, F_OK);
 }
 
 /* All IPv4 meshes use one range, so only a known node tells them apart. */
@@ -183,6 +185,7 @@ static bool is_token_of_mesh(const struct mesh_token *t, const struct conf *conf
 	return false;
 }
 
+/* Returns 1 if --reconfigure has changed the configuration. */
 static int check_mesh(const struct mesh_node_options *o, const struct mesh_token *t,
 		      const msgpack_object *nodes, struct err *e)
 {
@@ -190,7 +193,7 @@ static int check_mesh(const struct mesh_node_options *o, const struct mesh_token
 
 	if (geteuid() != 0)
 		return err_set(e, -EPERM, "only root can set up a node: run the command with sudo");
-	if (conf_load(MESH_CONF, &conf, e) || mesh_setup_compare(o, t, e))
+	if (conf_load(MESH_CONF, &conf, e) || (!o->is_reconfigure && mesh_setup_compare(o, t, e)))
 		return e->code;
 	if (o->is_ipv4 && !ip_is_v4(&conf.mesh_addr[0]))
 		return err_set(e, -EEXIST,
@@ -200,7 +203,7 @@ static int check_mesh(const struct mesh_node_options *o, const struct mesh_token
 		return err_set(e, -EEXIST,
 			       "this machine belongs to another mesh than the token: to move it, "
 			       "first run 'edgectl mesh leave --yes'");
-	return 0;
+	return o->is_reconfigure ? mesh_setup_rewrite(o, t, &conf, e) : 0;
 }
 
 /* An earlier run may have been interrupted, so this starts the daemons if necessary. *ret_client is NULL if nothing is left to do. */
@@ -214,16 +217,22 @@ static int resume(const struct ectl_line *l, const struct mesh_token *t,
 			  !ectl_call(c, "node.list", &(struct ctl_args){0}, &nodes, e);
 	bool is_met = !t || (is_running && ectl_count(nodes, "nodes") > 1 && !o->replace);
 	int rc = check_mesh(o, t, nodes, e);
+	bool is_rewritten = rc > 0;
 
 	for (size_t i = 0; is_running && i < ectl_count(nodes, "nodes"); i++)
 		is_met &= !ectl_bool(ectl_at(nodes, "nodes", i), "is_self") ||
 			  !ectl_bool(ectl_at(nodes, "nodes", i), "is_removed") || !t;
 	ctl_disconnect(c);
 	*ret_client = NULL;
-	if (!rc && t && o->ephemeral_s && t->is_fleet && t->expires_s > (uint64_t)time(NULL))
+	if (rc >= 0 && t && o->ephemeral_s && t->is_fleet && t->expires_s > (uint64_t)time(NULL))
 		rc = mesh_keep_token(t, e);
 	if (rc < 0)
 		return CTL_REFUSED;
+	if (is_rewritten) {
+		ectl_effect = ECTL_CHANGED;
+		mesh_say(l, "rewrote " MESH_CONF "; the daemons read it at their next start");
+		return 0;
+	}
 	ectl_effect = !rc && (is_running || o->is_no_start) ? ECTL_UNCHANGED : ECTL_CHANGED;
 	if (o->is_no_start || (is_running && is_met)) {
 		mesh_say(l, "this machine is set up already: %s",

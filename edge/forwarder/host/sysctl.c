@@ -6,21 +6,17 @@
 #include <limits.h>
 #include <unistd.h>
 
+#include "edge/os/sysctl.h"
 #include "gossip/os/file.h"
-
-static FILE *open_setting(const char *dir, const char *ifname, const char *key, const char *mode)
-{
-	char path[128];
-
-	snprintf(path, sizeof(path), "/proc/sys/net/%s/%s/%s", dir, ifname, key);
-	return fopen(path, mode);
-}
 
 int keeper_sysctl_get(const char *dir, const char *ifname, const char *key)
 {
-	FILE *f = open_setting(dir, ifname, key, "re");
+	char path[128];
+	FILE *f;
 	int value;
 
+	snprintf(path, sizeof(path), "/proc/sys/net/%s/%s/%s", dir, ifname, key);
+	f = fopen(path, "re");
 	if (!f)
 		return -errno;
 	if (fscanf(f, "%d", &value) != 1)
@@ -31,13 +27,11 @@ int keeper_sysctl_get(const char *dir, const char *ifname, const char *key)
 
 int keeper_sysctl_set(const char *dir, const char *ifname, const char *key, int value)
 {
-	FILE *f = open_setting(dir, ifname, key, "we");
+	char name[128], text[16];
 
-	if (!f)
-		return -errno;
-	bool is_bad = fprintf(f, "%d", value) < 0;
-
-	return fclose(f) != 0 || is_bad ? -errno : 0;
+	snprintf(name, sizeof(name), "%s/%s/%s", dir, ifname, key);
+	snprintf(text, sizeof(text), "%d", value);
+	return sysctl_net_set(name, text);
 }
 
 /* An empty file beside edgefwd's socket records each raised setting. Both end with a reboot. */

@@ -17,9 +17,10 @@
 
 #include "edge/base/ephemeral_ports.h"
 #include "edge/base/log.h"
+#include "edge/os/sysctl.h"
 #include "gossip/os/file.h"
 
-#define RESERVED "/proc/sys/net/ipv4/ip_local_reserved_ports"
+#define RESERVED "ipv4/ip_local_reserved_ports"
 #define RANGE "/proc/sys/net/ipv4/ip_local_port_range"
 #define PORTS 65536u
 #define TEXT_BYTES 4096 /* the kernel parses at most a page of each write */
@@ -66,7 +67,7 @@ static int list_text(const struct ports *p, char text[TEXT_BYTES])
 		len += snprintf(text + len, TEXT_BYTES - (size_t)len, lo == hi ? "%s%u" : "%s%u-%u",
 				len ? "," : "", lo, hi);
 	}
-	text[len] = '\n';
+	memcpy(text + len, "\n", 2);
 	return len + 1;
 }
 
@@ -75,7 +76,7 @@ static int write_kernel(const struct ports *p)
 	char text[TEXT_BYTES];
 	int len = list_text(p, text);
 
-	return len < 0 ? len : file_set(RESERVED, text, (size_t)len);
+	return len < 0 ? len : sysctl_net_set(RESERVED, text);
 }
 
 static int write_added(const char *path, const struct ports *p)
@@ -166,7 +167,7 @@ static int reserve(struct keeper *k, size_t count)
 	for (size_t i = 0; !rc && count && i < k->facts.seen.addr_count; i++)
 		rc = want_address(u, dp_fds(k->dp), &k->facts.seen.addr[i].addr);
 	if (!rc)
-		rc = read_list(RESERVED, &u->kernel);
+		rc = read_list("/proc/sys/net/" RESERVED, &u->kernel);
 	if (!rc) {
 		(void)read_list(path, &u->added); /* without the file, no port was added */
 		rc = apply(u, path);

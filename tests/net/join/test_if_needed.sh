@@ -36,6 +36,24 @@ ok 'a repeated join needs no valid token' is "$(changed two mesh join "$token" -
 ok 'a token of another mesh is refused' refuses 'another mesh' two mesh join "$foreign" --region fra --if-needed
 ok 'another name is refused' refuses "name is 'two'" two mesh join "$token" --region fra --name three --if-needed
 
+conf_of() { on "$1" cat /etc/edge/edge.conf; } # MACHINE
+again=(mesh join "$token" --reconfigure --no-start)
+joined=$(conf_of two)
+printf '[monitor]\nlisten = off\n' >"$LAB_DIR/two/more.conf"
+printf '[monitor]\nlisten = never\n' >"$LAB_DIR/two/bad.conf"
+ok '--reconfigure with the same options changes nothing' is "$(changed two "${again[@]}" --region fra)" false
+ok '... and with other options changes once' changes_once two "${again[@]}" --region lon --endpoint none --append /mnt/more.conf
+ok '... to those options' like "$(conf_of two)" '*region = lon*endpoint = none*listen = off*'
+ok '... and back' changes_once two "${again[@]}" --region fra --endpoint 198.18.0.10
+ok 'a bad setting is refused' refuses "listen: got 'never'" two "${again[@]}" --region lon --append /mnt/bad.conf
+ok 'a missing file is refused' refuses 'cannot read /mnt/none' two "${again[@]}" --region lon --append /mnt/none
+ok 'a missing uplink is refused' refuses "'eth9' is not" two "${again[@]}" --region lon --uplink eth9
+ok 'another mesh is refused' refuses 'another mesh' two mesh join "$foreign" --region lon --reconfigure --no-start
+ok 'the node has its first configuration again' is "$(conf_of two)" "$joined"
+ok 'the first node keeps its configuration too' is "$(changed one "${first[@]}" --reconfigure --no-start)" false
+ok 'doctor --ready passes on a running node' on two edgectl doctor --ready
+ok '... and fails without edged' refuses bad two --socket /run/none doctor --ready
+
 dns=(service add dns --vip 198.51.100.53 --port udp/53)
 backend=(backend add dns 198.18.0.10:5353 --weight 20 --check tcp)
 ok 'service add changes once' changes_once two "${dns[@]}"
