@@ -69,7 +69,7 @@ BPF_SRC  := $(sort $(wildcard bpf/*.bpf.c))
 BPF_SKEL := $(BPF_SRC:bpf/%.bpf.c=$(OUT)/bpf/%.skel.h)
 PROGS    := $(addprefix $(BIN)/,$(PROGRAMS))
 
-.PHONY: all deps install stage install-bundled deb tarball dist check-deb clean help FORCE
+.PHONY: all deps install stage install-bundled deb tarball image dist check-deb clean help FORCE
 
 all: ## build the programs
 all: $(PROGS)
@@ -106,6 +106,7 @@ IS_CROSS  := $(filter-out $(HOST_ARCH),$(ARCH))$(shell . /etc/os-release; [ "$$I
 SYSROOT   := /
 DEB       = build/edge_$(VERSION)_$(ARCH).deb
 TARBALL   = build/edge_$(VERSION)_$(ARCH).tar.gz
+IMAGE     = build/edge_$(VERSION)_$(ARCH).image.tar
 stage_into = rm -rf $(1) && $(MAKE) -s stage DESTDIR=$(abspath $(1)) PREFIX=$(2)
 
 # The programs are linked each time and beside DESTDIR, so they have the current libraries, and two builds do not meet.
@@ -120,7 +121,7 @@ install-bundled: PKG_LIBS := -Wl,-Bstatic $(patsubst -luv,$(filter -luv%,$(shell
                              -Wl,-Bdynamic $(filter-out $(BUNDLED_LIBS),$(PKG_LIBS))
 install-bundled: install
 	packaging/licenses.sh $(SYSROOT) $(BUNDLED_DEBS) > $(DESTDIR)$(PREFIX)/share/doc/edge/THIRD-PARTY-LICENSES
-stage deb tarball: $(if $(IS_CROSS),,$(PROGS))
+stage deb tarball image: $(if $(IS_CROSS),,$(PROGS))
 
 deb: ## build/edge_VERSION_ARCH.deb, for Debian 12 and 13
 	$(Q)+$(call stage_into,$(DEB).root,/usr)
@@ -130,11 +131,16 @@ tarball: ## build/edge_VERSION_ARCH.tar.gz, with an installer for other systems 
 	$(Q)+$(call stage_into,$(TARBALL).root,/usr/local)
 	$(Q)packaging/tarball/build.sh $(TARBALL).root $(VERSION) $(ARCH) $(TARBALL)
 	$(Q)rm -r $(TARBALL).root
-dist: ## build/dist: the package and the tarball for amd64 and arm64, and their checksums
+image: ## build/edge_VERSION_ARCH.image.tar, a container image for containerd, Docker and Podman
+	$(Q)+$(call stage_into,$(IMAGE).root,/usr)
+	$(Q)packaging/image/build.sh $(IMAGE).root $(VERSION) $(ARCH) $(IMAGE) $(if $(IS_CROSS),cross)
+	$(Q)rm -r $(IMAGE).root
+dist: ## build/dist: the package, the tarball and the image for amd64 and arm64, the Helm chart, and their checksums
 dist: $(if $(IS_CROSS),,$(PROGS))
 	$(Q)rm -rf build/dist build/dist.new && mkdir -p build/dist.new
 	$(Q)+for arch in amd64 arm64; do name=build/dist.new/edge_$(VERSION)_$$arch; \
-		$(MAKE) -s deb tarball ARCH=$$arch VERSION=$(VERSION) DEB=$$name.deb TARBALL=$$name.tar.gz || exit; done
+		$(MAKE) -s deb tarball image ARCH=$$arch VERSION=$(VERSION) DEB=$$name.deb TARBALL=$$name.tar.gz IMAGE=$$name.image.tar || exit; done
+	$(Q)packaging/helm/build.sh $(VERSION) build/dist.new/edge_$(VERSION).chart.tgz
 	$(Q)cd build/dist.new && sha256sum edge_* > SHA256SUMS
 	$(Q)mv build/dist.new build/dist && ls build/dist/*
 check-deb: ## Debian's own checks of the package

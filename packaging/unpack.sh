@@ -3,12 +3,14 @@
 # Downloads packages of Debian 12 with their dependencies, and unpacks them into a folder. It runs none of their programs, and this
 # machine's package database does not change. A folder that has these packages already is left as it is.
 #
-#   packaging/unpack.sh ARCHITECTURE FOLDER [PACKAGE...]
+#   packaging/unpack.sh [--only] ARCHITECTURE FOLDER [PACKAGE...]
 #
-# The libraries that edge is built with are always included. `dpkg-query --root=FOLDER` shows the versions.
-set -eu
+# The libraries that edge is built with are included, except with --only. `dpkg-query --root=FOLDER` shows the versions.
+set -eu -o pipefail
+libraries=$(echo libc6-dev && grep -oP ':\K(?!dpkg)[a-z0-9-]+-dev\b' packaging/deps.sh)
+if [ "$1" = --only ]; then libraries=libc6 && shift; fi
 arch=$1 dir=$(realpath -m "$2")
-mapfile -t packages < <({ printf '%s\n' libc6-dev "${@:3}"; grep -oP ':\K(?!dpkg)[a-z0-9-]+-dev\b' packaging/deps.sh; } | sort -u)
+mapfile -t packages < <(printf '%s\n' "$libraries" "${@:3}" | sort -u)
 
 mkdir -p "${dir%/*}"
 exec 9>"$dir.lock"
@@ -17,7 +19,7 @@ flock 9
 
 work=$(mktemp -d "$dir.XXXXXX")
 trap 'rm -rf "$work"' EXIT
-mkdir -p "$work"/{sources,state/lists/partial,cache/archives/partial,root/usr/{lib,bin,sbin},root/var/lib/dpkg}
+mkdir -p "$work"/{sources,state/lists/partial,cache/archives/partial,root/usr/{lib,bin,sbin},root/var/lib/dpkg/info}
 for name in lib bin sbin; do ln -s "usr/$name" "$work/root/$name"; done
 
 # The sources are this machine's, with Debian 12 in place of its own release.
@@ -40,7 +42,8 @@ if ! apt install -y --download-only --no-install-recommends "${packages[@]}" || 
 	exit 1
 fi
 for package in "$work"/cache/archives/*.deb; do
-	dpkg-deb --fsys-tarfile "$package" | tar -x --keep-directory-symlink --exclude='./usr/share/'{locale,man} -C "$work/root"
+	dpkg-deb --fsys-tarfile "$package" | tar -xv --keep-directory-symlink --exclude='./usr/share/'{locale,man} -C "$work/root" |
+		sed 's,^\./$,./.,; s,^\.,,; s,/$,,' >"$work/root/var/lib/dpkg/info/$(dpkg-deb -f "$package" Package).list"
 	printf '%s\nStatus: install ok installed\n\n' "$(dpkg-deb -f "$package")" >>"$work/root/var/lib/dpkg/status"
 done
 # A cross-compiler would follow an absolute link out of the folder.
