@@ -107,10 +107,10 @@ test-kubernetes: deps
 	$(Q)$(MAKE) --no-print-directory lab
 	$(Q)JOBS=$(or $(JOBS),1) TEST_TIMEOUT=$(or $(TEST_TIMEOUT),1800) OUT=$(OUT) $(RUN) $(KUBERNETES)
 
-# The long scripts start first, so that short tests fill the end of the run.
+# The long scripts start first, so that short tests fill the end of the run. .ci/run names further scripts in ALSO.
 check: ## the tests of both targets in one run, without make deps and make lint
 check: lab $(call programs_of,$(TESTS)) $(BENCH_SKEL)
-	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(filter-out $(ASAN_TESTS),$(LONG)) $(QUICK) $(ASAN_TESTS)
+	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(filter-out $(ASAN_TESTS),$(LONG)) $(ALSO) $(QUICK) $(ASAN_TESTS)
 check-quick: lab $(call programs_of,$(QUICK))
 	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(QUICK)
 # The emulated machine runs the programs of tests/bpf, and clang-tidy reads the benchmark's skeletons.
