@@ -65,16 +65,17 @@ has_licenses() {
 }
 ok 'it has the licence of each library that is linked statically' has_licenses
 
-sets() { # UNIT KEY=VALUE...: the unit has exactly this one line for each key
+sets() { # UNIT KEY=VALUE...: the unit has exactly these lines for each key
 	local line
 	for line in "${@:2}"; do
 		[ "$(grep "^${line%%=*}=" "$units/$1.service")" = "$line" ] || { echo "$1.service must have only $line"; return 1; }
 	done
 }
+clock=$'\nSystemCallFilter=adjtimex clock_adjtime'
 ok 'edged has no privileges and a system call filter' sets edged User=edge CapabilityBoundingSet= NoNewPrivileges=yes \
-	ProtectSystem=strict 'SystemCallFilter=@system-service bpf seccomp'
+	ProtectSystem=strict "SystemCallFilter=@system-service bpf seccomp$clock"
 ok 'edgefwd has a system call filter and may write to two directories in /run' sets edgefwd NoNewPrivileges=yes \
-	ProtectSystem=strict 'SystemCallFilter=@system-service bpf' ReadOnlyPaths=/run 'ReadWritePaths=-/run/edge -/run/wireguard'
+	ProtectSystem=strict "SystemCallFilter=@system-service bpf$clock" ReadOnlyPaths=/run 'ReadWritePaths=-/run/edge -/run/wireguard'
 ok 'edgelabels has no capabilities and no network, and runs only if it is configured' sets edgelabels CapabilityBoundingSet= \
 	NoNewPrivileges=yes PrivateNetwork=yes RestrictAddressFamilies=AF_UNIX PartOf=edged.service \
 	'ExecCondition=/bin/sh -c "/usr/sbin/edgelabels --is-enabled -c /etc/edge/edge.conf || exit 6"'
