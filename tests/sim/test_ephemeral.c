@@ -187,6 +187,80 @@ static void test_summary_when_a_region_has_only_new_nodes_then_other_regions_tak
 	sim_seeds(2, replace_a_region);
 }
 
+/* The real tunnels to a region end with its summary, so the wrong one must not count even for a moment. */
+static void keeps_summary_of(struct sim *s, size_t author, uint64_t ms)
+{
+	const struct region *own = s->node[author].core->regions->r[0];
+
+	for (uint64_t end_ms = s->now_ms + ms; s->now_ms < end_ms; run(s, 100))
+		assert_memory_equal(region_find(s->node[0].core, own->name)->version.hash,
+				    own->version.hash, sizeof(own->version.hash));
+}
+
+static void isolate_in_region(struct sim *s, size_t node)
+{
+	for (size_t other = node % 3; other < NODES; other += 3) {
+		sim_cut(s, node, other, other != node);
+		sim_cut(s, other, node, other != node);
+	}
+}
+
+static void join_without_tunnels(uint64_t seed)
+{
+	struct sim *s = start(seed, true, 8);
+
+	run(s, 3000);
+	is_ephemeral[2] = true; /* as a member without records is */
+	isolate_in_region(s, 8);
+	sim_start(s, 8);
+	keeps_summary_of(s, 2, 40000);
+	sim_free(s);
+}
+
+static void test_summary_when_a_new_node_misses_its_region_then_the_regions_own_stays(void **state)
+{
+	(void)state;
+	sim_seeds(2, join_without_tunnels);
+}
+
+static void lose_the_region(uint64_t seed)
+{
+	struct sim *s = start(seed, true, NODES);
+
+	isolate_in_region(s, 8);
+	run(s, 20000);
+	set_tenure(s, 8, 5, GOSSIP_FORGOTTEN);
+	keeps_summary_of(s, 2, 20000);
+	sim_free(s);
+}
+
+static void test_summary_when_a_lone_ephemeral_node_forgets_then_the_regions_own_stays(void **state)
+{
+	(void)state;
+	sim_seeds(2, lose_the_region);
+}
+
+static void outlive_the_permanent_node(uint64_t seed)
+{
+	struct sim *s = start(seed, true, NODES);
+
+	sim_off(s, 2);
+	run(s, 10000);
+	sim_off(s, 5);
+	run(s, 10000);
+	set_tenure(s, 8, 5, GOSSIP_FORGOTTEN);
+	assert_int_equal(sim_put(s, 8, SIM_KIND, "backend", 99, true), 0);
+	run(s, 15000);
+	keeps_summary_of(s, 8, 1000);
+	sim_free(s);
+}
+
+static void test_summary_when_only_ephemeral_nodes_live_then_other_regions_take_it(void **state)
+{
+	(void)state;
+	sim_seeds(2, outlive_the_permanent_node);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -198,6 +272,12 @@ int main(void)
 			test_summary_when_nodes_are_forgotten_then_other_regions_take_the_next),
 		cmocka_unit_test(
 			test_summary_when_a_region_has_only_new_nodes_then_other_regions_take_it),
+		cmocka_unit_test(
+			test_summary_when_a_new_node_misses_its_region_then_the_regions_own_stays),
+		cmocka_unit_test(
+			test_summary_when_a_lone_ephemeral_node_forgets_then_the_regions_own_stays),
+		cmocka_unit_test(
+			test_summary_when_only_ephemeral_nodes_live_then_other_regions_take_it),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -254,6 +254,10 @@ uint64_t region_cuts(const struct gossip_core *c, const struct region *r);
 void region_on_departure(struct gossip_core *c);
 /* Another region holds this version of our summary. */
 void region_on_own_version(struct gossip_core *c, const struct gossip_version *held);
+/* Does this node hear a delegate of `r` that does not count `id` among the delegates? Then `id` must not learn which version of
+ * its summary this node holds, or it would replace the summary of the nodes that it cannot reach. */
+bool region_has_rival(const struct gossip_core *c, const struct region *r,
+		      const struct node_id *id);
 /* Returns the new epoch record, or NULL if none is due. Also in flat mode. */
 const struct rec *region_write_epoch(struct gossip_core *c);
 bool region_is_own_epoch(const struct gossip_core *c, const struct record *r);

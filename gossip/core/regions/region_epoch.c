@@ -7,12 +7,22 @@
 
 #define OUTDONE_MS 3000 /* a delegate that only lags has caught up by then */
 
+static bool has_live_permanent_member(const struct gossip_core *c)
+{
+	for (size_t i = 0; i < c->members->ring_count; i++)
+		if (c->members->ring[i]->state == GOSSIP_ALIVE &&
+		    c->members->ring[i]->tenure == GOSSIP_PERMANENT)
+			return true;
+	return false;
+}
+
+/* Without a permanent node, this node may be the one that is cut off. It then waits for region_on_own_version(). */
 void region_on_departure(struct gossip_core *c)
 {
 	if (!c->regions)
 		return;
 	c->regions->epoch.has_departure = true;
-	c->regions->epoch.is_due |= c->regions->rank >= 0;
+	c->regions->epoch.is_due |= c->regions->rank >= 0 && has_live_permanent_member(c);
 	c->regions->tick_ms = c->now_ms;
 }
 
@@ -45,6 +55,24 @@ void region_on_own_version(struct gossip_core *c, const struct gossip_version *h
 	rs->epoch.is_due = rs->epoch.has_answered = true;
 	rs->epoch.has_departure = false;
 	rs->epoch.outdone_ms = 0;
+}
+
+bool region_has_rival(const struct gossip_core *c, const struct region *r, const struct node_id *id)
+{
+	struct region_word w;
+
+	for (const struct region_slot *s = r->slot; s < r->slot + REGION_SLOTS; s++) {
+		size_t i = 0;
+
+		if (!s->state || !region_is_heard(c, s) ||
+		    region_word_decode(rblob_value(s->state), s->state->value_len, &w))
+			continue;
+		while (i < w.lowest_count && node_id_cmp(&w.lowest[i], id) != 0)
+			i++;
+		if (i == w.lowest_count)
+			return true;
+	}
+	return false;
 }
 
 const struct rec *region_write_epoch(struct gossip_core *c)

@@ -97,7 +97,7 @@ static void add_state(struct gossip_core *c, struct wire_out *o)
 }
 
 static void begin(struct gossip_core *c, struct wire_out *o, uint64_t cookie, unsigned int flags,
-		  const struct region *about)
+		  const struct region *about, const struct node_id *to)
 {
 	uint64_t digest = 0;
 	struct wire_region x;
@@ -112,7 +112,7 @@ static void begin(struct gossip_core *c, struct wire_out *o, uint64_t cookie, un
 	wire_list_begin(o, WIRE_K_REGIONS);
 	x = region_describe(c, c->regions->r[0]);
 	(void)wire_add_region(o, &x); /* first in the packet: fit */
-	if (about && about != c->regions->r[0]) {
+	if (about && about != c->regions->r[0] && !region_has_rival(c, about, to)) {
 		x = region_describe(c, about);
 		(void)wire_add_region(o, &x);
 	}
@@ -128,7 +128,7 @@ void region_hello(struct gossip_core *c, struct region *r, struct region_slot *s
 
 	s->cookie = core_random(c);
 	s->sent_ms = c->now_ms;
-	begin(c, &o, s->cookie, is_stranger ? WIRE_F_STRANGER : 0, r);
+	begin(c, &o, s->cookie, is_stranger ? WIRE_F_STRANGER : 0, r, &s->m->id);
 	region_put_receipt(c, &o, s);
 	wire_list_begin(&o, WIRE_K_CARDS);
 	if (hash != s->told_cards)
@@ -147,7 +147,7 @@ static void answer(struct gossip_core *c, struct region *r, struct region_slot *
 {
 	struct wire_out o;
 
-	begin(c, &o, msg->cookie, WIRE_F_REPLY, r);
+	begin(c, &o, msg->cookie, WIRE_F_REPLY, r, id);
 	region_put_receipt(c, &o, s);
 	wire_list_begin(&o, WIRE_K_CARDS);
 	if (msg->flags & WIRE_F_STRANGER) {
