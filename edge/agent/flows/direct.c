@@ -14,21 +14,35 @@ struct envelope {
 };
 _Static_assert(sizeof(struct envelope) == DIRECT_ENVELOPE_BYTES, "it is sent as it is");
 
-bool agent_direct_addr(const struct agent *a, const struct node_id *id,
-		       struct gossip_addr *ret_addr)
+/* An unknown node is dead. */
+static enum gossip_state find_node(const struct agent *a, const struct node_id *id,
+				   struct gossip_addr *ret_addr)
 {
 	const struct route_node *n = agent_world_node(a->world, id);
 	struct gossip_member m;
 
 	/* A summary has no ports, so its nodes are taken to use the same one as this node. */
 	if (!n || !gossip_core_member_get(a->core, n->is_summary ? &a->self : id, &m))
-		return false;
+		return GOSSIP_DEAD;
 	if (n->is_summary) {
 		memcpy(m.addr.ip, n->node.mesh_addr.b, sizeof(m.addr.ip));
 		m.state = n->state;
 	}
 	*ret_addr = m.addr;
-	return m.state == GOSSIP_ALIVE;
+	return m.state;
+}
+
+bool agent_direct_addr(const struct agent *a, const struct node_id *id,
+		       struct gossip_addr *ret_addr)
+{
+	enum gossip_state state = find_node(a, id, ret_addr);
+	const struct probed *p;
+
+	if (state != GOSSIP_HEADLESS)
+		return state == GOSSIP_ALIVE;
+	/* With summaries, gossip cannot use a relay in another region, so a running node behind one looks headless. */
+	p = agent_probed(a, ret_addr->ip);
+	return p && p->relay_name[0];
 }
 
 /* The message has an envelope that names `far`, unless that is NULL. */
@@ -52,7 +66,7 @@ void agent_direct_send(struct agent *a, const struct node_id *id, const struct g
 	uint8_t buf[GOSSIP_DIRECT_MAX];
 	struct gossip_addr relay;
 
-	if (!p || !p->relay_name[0] || !agent_direct_addr(a, &p->relay_id, &relay)) {
+	if (!p || !p->relay_name[0] || find_node(a, &p->relay_id, &relay) != GOSSIP_ALIVE) {
 		gossip_loop_send_direct(a->loop, addr, payload, len);
 	} else if (len <= sizeof(buf) - sizeof(struct envelope)) {
 		memcpy(buf, &(struct envelope){ENVELOPE_TAG, LEG_TO_RELAY, *id},
@@ -78,7 +92,7 @@ static void forward(struct agent *a, const struct node_id *sender, const struct 
 	uint8_t buf[GOSSIP_DIRECT_MAX];
 	struct gossip_addr to;
 
-	if (len > sizeof(buf) || !agent_direct_addr(a, receiver, &to))
+	if (len > sizeof(buf) || find_node(a, receiver, &to) != GOSSIP_ALIVE)
 		return;
 	memcpy(buf, payload, len);
 	memcpy(buf, &(struct envelope){ENVELOPE_TAG, LEG_FROM_RELAY, *sender},

@@ -143,7 +143,7 @@ void agent_linger_tick(struct agent *a);
 void agent_distant_tick(struct agent *a);
 
 /* ---- direct.c: the way of queries and replies */
-/* False: the node's edged is not known to run. */
+/* False: no edged of that node can be reached. */
 bool agent_direct_addr(const struct agent *a, const struct node_id *id,
 		       struct gossip_addr *ret_addr);
 #define DIRECT_ENVELOPE_BYTES (2 + NODE_ID_BYTES)

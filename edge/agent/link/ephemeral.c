@@ -7,7 +7,7 @@
 #include "edge/agent/link/peers.h"
 #include "edge/base/log.h"
 
-/* A node that was offline may remember a member that all others have forgotten. None of them then sends its member record. */
+/* A member's records arrive within this time, unless the other nodes have forgotten it. */
 #define CONFIRM_MS 15000
 #define RETURN_MS                                                                                  \
 	10000 /* without a permanent node, before the first attempt and between attempts */
@@ -24,8 +24,8 @@ static const struct model_node *node_record(const struct agent *a, const struct 
 	return v ? &v->node : NULL;
 }
 
-/* Returns 0 for a permanent member. A machine that vanished before its first record had arrived is forgotten too, because no
- * tunnel leads to it. */
+/* Returns 0 for a permanent member. A member that is down and has no node record is forgotten too. Either it vanished before
+ * that record had arrived, or this node had forgotten it, and a slower node has sent its member record back. */
 static uint32_t ephemeral_s_of(const struct agent *a, const struct gossip_member *m)
 {
 	const struct model_node *n = node_record(a, &m->id);
@@ -35,13 +35,13 @@ static uint32_t ephemeral_s_of(const struct agent *a, const struct gossip_member
 
 	if (n || m->is_self)
 		return (n ?: &a->cfg.self)->ephemeral_s;
-	if (!is_down(m) || !a->cfg.manage_wireguard)
+	if (!is_down(m))
 		return 0;
 	agent_id_text(&m->id, key);
 	HASH_FIND(hh, a->link->peers->holders, &m->id, sizeof(m->id), h);
 	return h || gossip_core_get_latest(a->core, RECORD_KIND_REMOVAL, key, &removal)
 		       ? 0
-		       : MODEL_EPHEMERAL_S;
+		       : CONFIRM_MS / 1000;
 }
 
 struct census {
@@ -88,6 +88,7 @@ static enum gossip_tenure tenure_of(const struct agent *a, const struct gossip_m
 		return GOSSIP_PERMANENT;
 	if (m->is_self || c->has_old_node)
 		return GOSSIP_EPHEMERAL;
+	/* A node that was offline may remember a member of which no other node sends the member record. */
 	if (!is_down(m))
 		return !m->version.lo && !m->heard_ms && !m->data_heard_ms && met_ms &&
 				       now_ms >= met_ms + CONFIRM_MS
