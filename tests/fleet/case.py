@@ -236,6 +236,8 @@ class Case:
         if not wait_until(lambda: all(s.has_settled(self.until) for s in self.streams)):
             raise Failure("the clients have stopped")
         self._survey()
+        texts = self.lab.readings.errors(self.began, self.fault)
+        self.errors += [("stats --all", text) for text in texts]
         if self.noise:
             self.noise.is_running = False
             wait_until(lambda: not self.noise.open)

@@ -49,6 +49,8 @@ choice("layout", "announce", "routed layer2 floating", {"bgp": "regions!=1 old=n
 choice("layout", "mesh", "managed manual site")
 choice("layout", "gossip", "flat summaries")
 choice("layout", "old", "none first last")  # the node that runs the last release
+# The time of the ephemeral nodes. The first node of each region is permanent.
+choice("layout", "ephemeral", "no 2m 4s")
 choice("layout", "flood", "no yes")  # on a service of its own
 
 # ---- Disturbances

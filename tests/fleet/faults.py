@@ -71,6 +71,9 @@ class Fault:
     script: object = None  # A function that disturbs services until a given time.
     group: str = ""  # Only faults of the mesh have one.
     hits: object = None  # For those, a function that says which backends are victims.
+    cuts: object = lambda one, other: False  # Is gossip lost between these two nodes?
+    is_erratic: bool = False  # Some of that gossip still passes.
+    stops: tuple = ()  # The daemons of these nodes do not run.
 
     def __post_init__(self):
         if self.hops == ["way_back"]:

@@ -7,6 +7,7 @@ export LAB_CROWDED=1
 . tests/net/net.sh
 . tests/lab/paths.sh
 . tests/lab/disk.sh
+. tests/fleet/ephemeral.sh
 
 # The clients of region R own 100.(64+R).0.0/16 and 2001:db8:(64+R)::/48. Replies to forged sources end at the router.
 add_region() { # NAME
@@ -111,30 +112,42 @@ announce_floating() { # EDGE...
 announce_routed() { :; }
 
 start_edgefwd() { LAB_FROM=$EDGEFWD_FROM lab_start "$1" edgefwd; } # NODE
+start_edgeproxy() { # NODE
+	lab_app "proxy-$1" "$1" sh -c 'echo -10 2>/dev/null >/proc/self/autogroup; exec "$@"' sh \
+		"$(lab_programs "$1")edgeproxy" "$LAB_DIR/$1/edgeproxy.sock"
+	soon chown nobody "$LAB_DIR/$1/edgeproxy.sock"
+}
+stop_edgeproxy() { lab_app_kill "proxy-$1" && soon lab_gone "$(<"$LAB_DIR/app-proxy-$1.pid")" && rm "$LAB_DIR/$1/edgeproxy.sock"; } # NODE
 start_edged() { lab_wait_edgefwd "$1" && lab_start "$1" edged && soon lab_ctl "$1" status; } # NODE
 
 # On a long path, the first handshakes of two peers can cross. The tunnel is then really down until one of them is repeated.
 tunnel_works() { lab_in "$1" socat -u /dev/null "TCP:$(lab_mesh4 "$2"):9,connect-timeout=1" 2>&1 | grep refused; } # NODE OTHER
 
+write_conf() { # NODE
+	lab_conf "$1"
+	sed -i '/^flows_new =/d' "$LAB_DIR/$1/edge.conf" # Other labs have a quarter of the default.
+	[ "${ROLE[$1]}" != edge ] || sed -i '/^uplink =/d; /^bridge =/d' "$LAB_DIR/$1/edge.conf"
+}
+
 start_all() {
 	local node other
 	lab_mesh
+	for node in "${LAB_NODES[@]}"; do
+		[[ ${LAB_EXTRA[$node]} != *ephemeral* ]] || connect_ephemeral "$node" || return 1
+	done
 	for node in "${LAB_NODES[@]}"; do
 		for other in "${LAB_NODES[@]}"; do soon tunnel_works "$node" "$other" || return 1; done
 	done
 	for node in "${LAB_NODES[@]}"; do
 		[ "${ROLE[$node]}" = edge ] || configure "$node" worker "check_dir = $PROGRAM_DIR"
-		lab_conf "$node"
-		sed -i '/^flows_new =/d' "$LAB_DIR/$node/edge.conf" # Other labs have a quarter of the default.
-		[ "${ROLE[$node]}" != edge ] || sed -i '/^uplink =/d; /^bridge =/d' "$LAB_DIR/$node/edge.conf"
+		write_conf "$node"
 		start_edgefwd "$node"
-		lab_app "proxy-$node" "$node" sh -c 'echo -10 2>/dev/null >/proc/self/autogroup; exec "$@"' sh \
-			"$(lab_programs "$node")edgeproxy" "$LAB_DIR/$node/edgeproxy.sock"
+		start_edgeproxy "$node" || return 1
 	done
 	for node in "${LAB_NODES[@]}"; do
 		# The default queue of wireguard-go's device overflows if the machine's host pauses its CPU for a second.
 		lab_in "$node" ip link set "${LAB_WG_DEV[$node]}" txqueuelen 20000
-		soon chown nobody "$LAB_DIR/$node/edgeproxy.sock" && start_edged "$node" || return 1
+		start_edged "$node" || return 1
 	done
 }
 
@@ -146,6 +159,13 @@ shut_down() { # NODE
 	[ "$LAB_WG" = managed ] && ! grep -q summaries "$LAB_DIR/$1/edge.conf" || return 0
 	for peer in $(lab_in "$1" wg show "$device" peers); do lab_in "$1" wg set "$device" peer "$peer" remove; done
 	lab_peer "$1" fra-1
+}
+
+upgrade() { # NODE
+	local others=" $LAB_OLD "
+	LAB_OLD=${others/ $1 / }
+	lab_kill "$1" edgefwd TERM && start_edgefwd "$1" && lab_wait_edgefwd "$1" || return 1
+	stop_edgeproxy "$1" && start_edgeproxy "$1" && lab_kill "$1" edged USR1 && start_edged "$1"
 }
 
 # To the other nodes, the machine has lost power.

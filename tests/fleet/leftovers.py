@@ -5,11 +5,10 @@ An outbound backend first opens and closes a few flows, so that it has ports to 
 """
 
 import contextlib
-import json
 import socket
 import subprocess
 
-from mesh import HOME, OUT, WAIT_S, Failure, run, wait_until
+from mesh import HOME, OUT, WAIT_S, Failure, wait_until
 from service import bracketed
 from faults import APP
 
@@ -20,18 +19,9 @@ ENDED = 4 | 256  # DP_FLOW_CLOSING and DP_FLOW_LAPSED of bpf/abi/dp_abi.h
 JOIN_CGROUP = 'echo $$ >"$0/cgroup.procs"; exec "$@"'
 
 
-def _entries(mesh, node, table):
-    path = next((mesh.dir / "bpf" / node.name).rglob(table))
-    entries = json.loads(run("bpftool", "-j", "map", "dump", "pinned", path))
-    # An entry that is deleted during the dump has only an error text, and the dump
-    # then begins again.
-    by_key = {str(e["key"]): e["formatted"] for e in entries if "formatted" in e}
-    return by_key.values()
-
-
 def _tcp_places(mesh, node):
     """Return the backend's port for each place in the kernel's table."""
-    keys = [entry["key"] for entry in _entries(mesh, node, "dp_places")]
+    keys = [entry["key"] for entry in mesh.entries(node, "dp_places")]
     return [
         socket.ntohs(k["bport_be"]) for k in keys if k["l4_proto"] == socket.IPPROTO_TCP
     ]
@@ -52,7 +42,7 @@ def _flows(backend):
     """Describe the backend's established flows and its sockets."""
     flows = [
         f"port {socket.ntohs(e['key']['cport_be'])} in state {e['value']['state']:#x}"
-        for e in _entries(backend.mesh, backend.node, "dp_rev")
+        for e in backend.mesh.entries(backend.node, "dp_rev")
         if socket.ntohs(e["key"]["bport_be"]) == backend.port
     ]
     return ", ".join(flows) + "\n" + backend.shell(APP, "ss -Htnoi 'sport = :{port}'")
@@ -64,7 +54,7 @@ def _outbound_ports(backend):
         entry["key"]["pad"][0] == 1  # This marks an outbound flow.
         and socket.ntohs(entry["key"]["cport_be"]) == backend.port
         and not entry["value"]["state"] & ENDED
-        for entry in _entries(backend.mesh, backend.node, "dp_rev")
+        for entry in backend.mesh.entries(backend.node, "dp_rev")
     )
 
 

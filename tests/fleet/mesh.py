@@ -63,8 +63,12 @@ class Mesh:
             for r, region in enumerate(self.regions, 1)
             for i, role in enumerate(ROLES[layout["roles"]][r - 1].split(), 1)
         ]
-        old = {"none": "", "first": EDGE, "last": self.nodes[-1].name}[layout["old"]]
+        has_ephemeral = layout["ephemeral"] != "no"
+        last = [n for n in self.nodes if n.name != WORKER or not has_ephemeral][-1]
+        old = {"none": "", "first": EDGE, "last": last.name}[layout["old"]]
         self.old = (os.environ.get("LAB_OLD") or old).split()
+        self.upgraded = []  # Those of them that no longer run the last release.
+        self.ephemeral = [n for n in self.new_nodes() if has_ephemeral and n.i > 1]
         self.timers = os.environ.get("LAB_TIMERS") or preset.timers
         self.serials = itertools.count()
         self.ports = itertools.cycle(range(10000, 32000, 10))
@@ -111,6 +115,8 @@ class Mesh:
             if self.layout["mesh"] == "site" and node.region == HOME:
                 self.lab(f"lab_site_device {node.name}")
             self.lab(f"configure {node.name} regions 'mode = {self.layout['gossip']}'")
+        for node in self.ephemeral:
+            self.lab(f"configure {node.name} node ephemeral={self.layout['ephemeral']}")
         self.lab(f"configure {EDGE} edge 'share = 10.1.1.2' 'share = fd00:1:1::2'")
         if self.layout["mesh"] == "manual":
             self.lab(f"configure {EDGE} mesh 'endpoint = 10.1.1.2:51820'")
@@ -164,7 +170,8 @@ class Mesh:
 
     def new_nodes(self):
         """Return the nodes that run this release."""
-        return [node for node in self.nodes if node.name not in self.old]
+        old = set(self.old) - set(self.upgraded)
+        return [node for node in self.nodes if node.name not in old]
 
     def lab(self, command):
         """Run a line in the shell of lab.sh, and return its output."""
@@ -178,6 +185,9 @@ class Mesh:
                     break
                 output += line
         raise Failure(f"{command}: {output}")
+
+    def device(self, node):
+        return self.lab(f"echo ${{LAB_WG_DEV[{node}]}}")
 
     def namespace(self, space):
         return f"edge-lab-{self.tag}-{space}"
@@ -198,6 +208,15 @@ class Mesh:
 
     def query(self, node, *args):
         return json.loads(self._edgectl(node, "--json", *args))
+
+    def entries(self, node, table):
+        """Return the keys and values of a BPF map."""
+        path = next((self.dir / "bpf" / node.name).rglob(table))
+        entries = json.loads(run("bpftool", "-j", "map", "dump", "pinned", path))
+        # An entry that is deleted during the dump has only an error text, and the dump
+        # then begins again.
+        by_key = {str(e["key"]): e["formatted"] for e in entries if "formatted" in e}
+        return by_key.values()
 
     def log_lines(self, word):
         """Return the lines of all edged logs that have the word."""

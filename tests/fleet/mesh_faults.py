@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 """The faults of tunnels and machines. Each strikes all services of a round at once."""
 
+import ephemeral
 import mistakes
 import paths
 import series
@@ -21,6 +22,18 @@ def on_worker(backend):
     return backend.node.name == WORKER
 
 
+def at_worker(one, other):
+    return WORKER in (one.name, other.name)
+
+
+def edge_and_worker(one, other):
+    return {one.name, other.name} == {EDGE, WORKER}
+
+
+def fra_and_nyc(one, other):
+    return {one.region, other.region} == {HOME, "nyc"}
+
+
 def fault(group, name, hops, *steps, hits=on_worker, **options):
     options.update(group=group, hits=hits)
     MESH_FAULTS[name] = Fault(name, hops.split(), steps, **options)
@@ -33,12 +46,15 @@ def tunnel_fault(name, damage, needs="", **options):
 
 # ---- The tunnel between EDGE and WORKER
 
-tunnel_fault("cut", nft(ROUTER, "forward", f"{TO_WORKER} drop; {TO_EDGE} drop"))
-tunnel_fault("cut-to-worker", nft(WORKER, "input", f"{TO_WORKER} drop"))
-tunnel_fault("cut-to-edge", nft(EDGE, "input", f"{TO_EDGE} reject"))
-tunnel_fault("port-closed", nft(WORKER, "input", f"{WIREGUARD} drop"))
-tunnel_fault("no-route", added(EDGE, "ip route add unreachable 10.1.2.2"))
-tunnel_fault("full-queue", full_queue(WORKER, "{worker_mesh}"))
+for name, damage in {
+    "cut": nft(ROUTER, "forward", f"{TO_WORKER} drop; {TO_EDGE} drop"),
+    "cut-to-worker": nft(WORKER, "input", f"{TO_WORKER} drop"),
+    "cut-to-edge": nft(EDGE, "input", f"{TO_EDGE} reject"),
+    "no-route": added(EDGE, "ip route add unreachable 10.1.2.2"),
+}.items():
+    tunnel_fault(name, damage, cuts=edge_and_worker)
+tunnel_fault("port-closed", nft(WORKER, "input", f"{WIREGUARD} drop"), cuts=at_worker)
+tunnel_fault("full-queue", full_queue(WORKER, "{worker_mesh}"), cuts=at_worker)
 tunnel_fault(
     "gre-to-worker",
     no_gre(EDGE, "{edge_mesh}"),
@@ -50,6 +66,7 @@ tunnel_fault(
     "allowed-ips",
     shell(WORKER, ALLOWED_IPS + "10.77.9.9", ALLOWED_IPS + "10.77.1.1,fd77::1:1"),
     needs="mesh=manual",
+    cuts=edge_and_worker,
 )
 for name, packets in {"to-worker": TO_WORKER, "to-edge": TO_EDGE}.items():
     damage = nft(ROUTER, "forward", f"{packets} meta length > 1100 drop")
@@ -60,7 +77,8 @@ tunnel_fault("mtu-ordinary", damage, request_bytes=1300)
 
 # ---- Machines
 
-fault("machine", "worker-unplugged", "tunnel", series.unplugged(WORKER), ends=True)
+GONE = dict(ends=True, cuts=at_worker)
+fault("machine", "worker-unplugged", "tunnel", series.unplugged(WORKER), **GONE)
 fault(
     "machine",
     "region-unplugged",
@@ -69,6 +87,7 @@ fault(
     hits=lambda backend: backend.node.region == "nyc",
     needs="regions!=1 origin=home",
     ends=True,
+    cuts=lambda one, other: "nyc" in (one.region, other.region),
 )
 fault(
     "machine",
@@ -105,6 +124,18 @@ fault(
     **ONLY_EDGE,
 )
 
+# ---- An ephemeral WORKER
+
+for name, damage, needs, stops in [
+    ("vanished", ephemeral.destroyed(is_forgotten_first=True), "4s", [WORKER]),
+    ("replaced", ephemeral.destroyed(is_forgotten_first=False), "2m", [WORKER]),
+    ("paused", ephemeral.away(is_paused=True), "4s", [WORKER]),
+    ("unplugged", ephemeral.away(is_paused=False), "4s", []),
+    ("changes-while-unplugged", ephemeral.away_during_changes(), "4s", []),
+]:
+    options = dict(GONE, needs=f"ephemeral={needs}", stops=stops)
+    fault("machine", f"ephemeral-{name}", "tunnel", damage, **options)
+
 # ---- Disks. A node that runs from memory may lose no flow.
 
 for name, command in {
@@ -122,7 +153,8 @@ for name, command in {
         needs="old=none",
     )
 
-fault("series", "series", "", script=series.run)
+# A node that loses its database after it is forgotten has lost its backends.
+fault("series", "series", "", script=series.run, needs="ephemeral!=4s")
 
 # ---- The paths between regions. No backend fails, so no established flow may break.
 
@@ -136,6 +168,10 @@ CUT = paths.cut("lab_separate fra nyc")
 
 def path_fault(name, *steps, needs, **options):
     options.update(needs=f"old=none {needs}", hits=lambda backend: False)
+    if steps:
+        options.update(
+            cuts=fra_and_nyc, is_erratic=name.startswith(("flapping", "lossy"))
+        )
     fault("regions", f"regions-{name}", "tunnel", *steps, **options)
 
 

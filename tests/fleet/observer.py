@@ -55,12 +55,12 @@ class Observer:
     def problems(self, is_wanted=bool):
         return describe(self.latest.values(), is_wanted)
 
-    def await_all(self, what, condition):
-        """Wait until a new sample of every node meets the condition."""
+    def await_all(self, what, condition, but=None):
+        """Wait until a new sample of every node but that one meets the condition."""
         began = time.monotonic()
 
         def behind():
-            samples = self.latest.values()
+            samples = [s for s in self.latest.values() if s.node.name != but]
             return [s.node.name for s in samples if s.time < began or not condition(s)]
 
         if not wait_until(lambda: not behind()):

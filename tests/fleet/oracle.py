@@ -86,8 +86,22 @@ class Oracle:
         # Long polls hold all its places, so it serves no new client.
         return backend.role == "first" and self.has("max-conns=4 app=polls")
 
+    def _may_be_forgotten(self):
+        """Whether a node can forget all backends. The packets then stop at the edge."""
+        fault, mesh = self.case.fault, self.case.mesh
+        nodes = {backend.node for backend in self.service.present()}
+        is_soon = self.has("ephemeral=4s") or fault.name == "ephemeral-replaced"
+        return (
+            is_soon
+            and nodes <= set(mesh.ephemeral)
+            and any(
+                all(fault.cuts(n, m) for m in nodes) for n in set(mesh.nodes) - nodes
+            )
+        )
+
     def _is_unexpected(self, problem):
         is_true = problem["id"] == "service_full" and self.has("max-conns=4")
+        is_true |= problem["id"] == "no_backend" and self._may_be_forgotten()
         is_excused = any(b.spec in problem["text"] for b in self.misjudged)
         # The same misjudgement of the last release can name only the backend's port.
         is_excused |= problem["id"] == "clients_unserved" and any(
@@ -137,6 +151,8 @@ class Oracle:
                 hops.add("application")
             if fault.hops and fault.traceless and self.has(fault.traceless):
                 hops.add("application")
+        if self.broken and self._may_be_forgotten():
+            hops.add("edge")
         # The kernel counts send errors for a whole namespace, which other cases share.
         is_shared = "udp" in self.service.protocols and self.has("place!=container")
         if "application" in hops and is_shared and self.case.lab.loses_replies:

@@ -39,7 +39,7 @@ PRESETS = {
     "fleet": Preset(),
     "sabotage": Preset(
         needs="regions=1 roles=split announce=routed gossip=flat old=none mesh!=site"
-        f" fault!=series {PLAIN}",
+        f" ephemeral=no fault!=series {PLAIN}",
         service_cases=110,
         mesh_cases=8,
     ),

@@ -17,6 +17,7 @@ from faults import FAULTS, FLOOD
 from loop import Loop, hurry
 from mesh import EDGE, WORKER, Failure, Mesh, wait_until
 from observer import Observer, describe
+from readings import Readings
 
 # `status` lists at most 100 problems, which limits the cases that run at a time.
 CASES_AT_ONCE = 80
@@ -85,7 +86,7 @@ class Lab:
         self.loop, self.receipts = Loop(mesh), Receipts()
         self.loop.spawn(self.receipts.read())
         self.loop.start()
-        self.observer = Observer(mesh)
+        self.observer, self.readings = Observer(mesh), Readings(mesh)
         self.pool = concurrent.futures.ThreadPoolExecutor(
             CASES_AT_ONCE, initializer=hurry
         )
@@ -145,8 +146,8 @@ class Lab:
     def _strike(self, cases, damage):
         fault, backend = cases[0].fault, cases[0].service.present()[0]
         backend.words.update(
-            edge_mesh=self.mesh.lab(f"echo ${{LAB_WG_DEV[{EDGE}]}}"),
-            worker_mesh=self.mesh.lab(f"echo ${{LAB_WG_DEV[{WORKER}]}}"),
+            edge_mesh=self.mesh.device(EDGE),
+            worker_mesh=self.mesh.device(WORKER),
             edge_key=self.mesh.lab(f"echo ${{LAB_WG_PUB[{EDGE}]}}"),
         )
         for case in cases:
@@ -179,6 +180,7 @@ class Lab:
             else:
                 self.run_mesh_fault(cases)
         errors = leftovers.of_lab(self) + self.mesh.leaks()
+        errors += [f"stats --all: {e}" for e in self.readings.errors(time.monotonic())]
         if variant == "none":
             errors += describe(self.observer.since(began), blames_the_mesh)
         self.has_failed |= bool(errors)
