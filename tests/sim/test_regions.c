@@ -290,13 +290,12 @@ static void count_revival(struct sim *s, struct sim_node *n, const struct gossip
 		    !strcmp(ev->region->name, r->dead.name) && !ev->region->is_dead;
 }
 
-static void test_region_when_delegates_elsewhere_pause_or_change_then_it_stays_dead(void **state)
+static void change_delegates(uint64_t seed)
 {
-	struct sim *s = start(5, 0);
+	struct sim *s = start(seed, 0);
 	struct fate f = {.region = 3, .is_dead = true};
 	struct revivals seen = {.restarted = lowest(s, 1, 0)};
 
-	(void)state;
 	become_one(s, 30000, "start");
 	for (size_t i = 0; i < NODES; i++)
 		if (s->node[i].region == 3)
@@ -317,6 +316,12 @@ static void test_region_when_delegates_elsewhere_pause_or_change_then_it_stays_d
 	assert_int_equal(seen.count, 0);
 	assert_true(is_region_seen(s, &f));
 	sim_free(s);
+}
+
+static void test_region_when_delegates_elsewhere_pause_or_change_then_it_stays_dead(void **state)
+{
+	(void)state;
+	sim_seeds(3, change_delegates);
 }
 
 static void test_region_when_all_three_lowest_fall_silent_then_the_others_are_found(void **state)

@@ -74,7 +74,7 @@ static const struct region_slot *speaker_of(const struct gossip_core *c, const s
 static void make_view(const struct gossip_core *c, struct region_view *v)
 {
 	memset(v, 0, sizeof(*v));
-	for (size_t i = 1; i < c->regions->count; i++) {
+	for (size_t i = 1; i < c->regions->count && c->regions->rank >= 0; i++) {
 		const struct region *r = c->regions->r[i];
 		const struct region_slot *low = speaker_of(c, r);
 		bool is_alive = region_was_heard_lately(c, r) || region_is_detoured(c, r);
@@ -302,6 +302,9 @@ void region_tick(struct gossip_core *c)
 			say_view(c);
 			if (rs->rank < 2)
 				push(c);
+		} else if (rs->view.count) {
+			/* The old view would count again as soon as a delegate goes down. */
+			say_view(c);
 		}
 		for (size_t i = 1; i < rs->count; i++)
 			if (rs->r[i]->behind_ms)
