@@ -119,7 +119,8 @@ kube_control() { # NAME
 	kube_start "$1" etcd --data-dir /var/lib/etcd --log-level warn
 	kube_api
 	kube_start "$1" kube-controller-manager --kubeconfig /mnt/kubeconfig --leader-elect=false --secure-port 0 \
-		--service-account-private-key-file /mnt/api.key --root-ca-file /mnt/api.crt --flex-volume-plugin-dir /run/flex
+		--service-account-private-key-file /mnt/api.key --root-ca-file /mnt/api.crt --flex-volume-plugin-dir /run/flex \
+		--node-monitor-grace-period 10m # otherwise it calls healthy pods unready after an outage of the API server
 	kube_start "$1" kube-scheduler --kubeconfig /mnt/kubeconfig --leader-elect=false --secure-port 0
 }
 kube_api() { # also starts the API server again after a test has ended it

@@ -20,8 +20,13 @@ stopping = threading.Event()
 
 
 def fetch(target, path):
-    connection = http.client.HTTPConnection(target, timeout=4)
+    connection = http.client.HTTPConnection(target)
     try:
+        # With a larger window, bursts overflow the lab's WireGuard on a busy machine.
+        connection.sock = socket.socket()
+        connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)
+        connection.sock.settimeout(4)
+        connection.sock.connect((connection.host, connection.port))
         connection.request("GET", path)
         reply = connection.getresponse()
         body = reply.read()

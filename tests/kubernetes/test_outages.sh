@@ -38,7 +38,7 @@ soon on k1 curl -sf --noproxy '*' http://10.1.1.2:30099/
 served_signal k1 TERM
 kc scale deployment web --replicas 2 >/dev/null
 ok 'status says that edgekube is away' soon has_problem 'edgekube does not report'
-on k1 systemctl stop edged
+on k1 systemctl stop --now edged
 on k1 systemctl start edged
 soon on k1 edgectl status
 served_rolled_out web
@@ -50,8 +50,10 @@ ok 'these outages have lost nothing' load_lost_nothing outages
 
 # ---- a reused node port
 # The stranger gets all three ports. The control is a request to the node port itself.
-reuse() {
+is_closed() { ! on k1 curl -s --noproxy '*' http://10.1.1.2:30099/; }
+reuse() { # COMMAND...: runs between the two Services
 	kc delete service web >/dev/null
+	"$@"
 	served_service stranger stranger "$ports"' | .spec.loadBalancerClass = "example.com/other"'
 	soon eval 'like "$(web client 10.1.1.2:30080 /)" "stranger-*"'
 }
@@ -69,15 +71,26 @@ restore() {
 }
 
 load_start running $VIP:80 get udp:7
-reuse
+reuse true
 ok "a reused node port gets none of the former Service's traffic" is_kept_apart running
 restore
 
 load_start stopped $VIP:80 get udp:7
 served_signal k1 STOP
-reuse
+reuse soon is_closed
 ok '... also while edgekube is stopped' is_kept_apart stopped
-on k1 systemctl stop edged
+served_signal k1 CONT
+restore
+
+# kube-proxy may swap the two Services in one pass. It changes its rules a moment before it closes the port that edged watches.
+load_start during $VIP:80 get udp:7
+served_signal k1 STOP
+reuse true
+load_start swapped $VIP:80 get udp:7
+ok '... and after a swap without a pause' is_kept_apart swapped
+load_stop during
+echo "# during that swap, $(load_count during stranger) of 50 attempts a second reached the other Service"
+on k1 systemctl stop --now edged
 on k1 systemctl start edged
 soon on k1 edgectl status
 load_start restarted $VIP:80 get udp:7

@@ -26,7 +26,7 @@ update() { # NUMBER NODE
 }
 
 load_start vip $VIP:80 get download
-load_start control 10.1.1.2:30080 get
+load_start control 10.1.1.2:30080 get download
 for ((i = 0; i < UPDATES; i++)); do
 	# One replica stays on its node, and then moves. Four replicas run on any node.
 	[ $i -ne $((UPDATES / 2)) ] || served_deploy web 4

@@ -174,6 +174,14 @@ static struct own_backend *twin_of(const struct own_backend *o)
 	return NULL;
 }
 
+static bool has_its_node_ports(const struct own_backend *o)
+{
+	const struct model_service *s = agent_service_find(o->agent, o->model.service);
+
+	return o->tie && !o->is_process_gone && !o->are_ports_doubted && s &&
+	       !model_backend_ports(&o->model, s).has_overflow;
+}
+
 static struct dp_local local_of(struct own_backend *o, const struct plan_state *plan)
 {
 	const struct own_backend *twin = twin_of(o);
@@ -196,7 +204,7 @@ static struct dp_local local_of(struct own_backend *o, const struct plan_state *
 	memcpy(want.addr, o->model.addr.b, sizeof(want.addr));
 	want.live = (o->has_way || o->kept_until_ms) && want.svc_idx &&
 		    !(o->is_process_gone && agent_own_is_host_container(o));
-	if (model_is_node_port(&o->model.port_map) && !agent_node_ports_are_its_own(o))
+	if (model_is_node_port(&o->model.port_map) && !has_its_node_ports(o))
 		want.live = 0;
 	if (want.live && o->model.proxy[0])
 		want.live = DP_LIVE_PROXIED;
@@ -223,6 +231,19 @@ static void write_slot(struct own_backend *o, const struct plan_state *plan)
 	o->is_unwritten = err || !want.backend_idx; /* its place in the maps may still come */
 	if (o->is_unwritten || o->has_check_moved || o->health.fault)
 		agent_own_wake(o);
+}
+
+/* After a failure, the next write of the slot tries again. */
+void agent_local_stop(struct own_backend *o)
+{
+	struct mapw *mapw = o->agent->backends->mapw;
+	uint32_t slot = DP_TOKEN_SLOT(o->model.token);
+	struct dp_local local;
+
+	if (!mapw || mapw_get_local(mapw, slot, &local))
+		return;
+	local.live = 0;
+	(void)mapw_real_ops(mapw).set_local(mapw_real_ops(mapw).arg, slot, &local);
 }
 
 void agent_local_write(struct own_backend *o, const struct plan_state *plan)

@@ -47,6 +47,7 @@ struct own_backend {
 	struct check_result checked; /* the check's latest report */
 	struct watch *watch;
 	struct node_port_tie *tie; /* node_ports.c; or NULL */
+	bool are_ports_doubted;	   /* node_ports.c: kube-proxy may have given them away */
 	bool is_process_gone;
 	int proxy_error;     /* why edgeproxy lacks its ports; -ENOTCONN: it is not running */
 	char watch_text[64]; /* why */
@@ -165,6 +166,7 @@ void agent_own_wake(struct own_backend *o);
 bool agent_own_is_host_container(const struct own_backend *o); /* labelled, on the host's network */
 void agent_tokens_adopt(struct agent *a);
 void agent_local_write(struct own_backend *o, const struct plan_state *plan);
+void agent_local_stop(struct own_backend *o);	 /* ends the delivery at once */
 void agent_own_unwritten(struct own_backend *o); /* its slot, for agent_locals_write() */
 /* is_whole: of all of them, whatever has changed. */
 void agent_locals_write(struct agent *a, const struct plan_state *plan, bool is_whole);
@@ -181,8 +183,6 @@ const struct dp_pulse *agent_own_seen(const struct own_backend *o); /* at the la
 int agent_node_ports_tie(struct own_backend *o, watch_cb cb);
 void agent_node_ports_untie(struct own_backend *o);
 void agent_node_ports_reported(struct agent *a, bool is_listed);
-/* False: a packet could reach something else than the backend's Service. */
-bool agent_node_ports_are_its_own(const struct own_backend *o);
 void agent_node_ports_tick(struct agent *a); /* every SIGNAL_TICK_MS */
 void agent_node_ports_close(struct agent *a);
 

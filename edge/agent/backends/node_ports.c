@@ -10,7 +10,6 @@
 
 #include "edge/agent/backends/backends.h"
 #include "edge/model/container.h"
-#include "edge/model/ports.h"
 
 #define PROXY_PORT 10256 /* on which kube-proxy reports its own health */
 #define SETTLE_MS 40	 /* a kube-proxy that exits has closed all its ports by then */
@@ -41,11 +40,19 @@ struct node_port_tie {
 
 struct node_ports {
 	int epoll_fd;
+	uv_poll_t poll;
 	LIST_HEAD(, node_port_tie) ties;
 	struct line proxy;
 	uint64_t proxy_run;		 /* counts the connections to kube-proxy's own port */
 	uint64_t reported_ms, listed_ms; /* edgekube's last report, and its last complete one */
 };
+
+static void on_events(uv_poll_t *poll, int status, int events)
+{
+	(void)status;
+	(void)events;
+	agent_node_ports_tick(poll->data);
+}
 
 static struct node_ports *open_state(struct agent *a)
 {
@@ -58,10 +65,15 @@ static struct node_ports *open_state(struct agent *a)
 		return NULL;
 	all->proxy.fd = -1;
 	all->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-	if (all->epoll_fd < 0) {
+	if (all->epoll_fd < 0 || uv_poll_init(a->uv, &all->poll, all->epoll_fd)) {
+		if (all->epoll_fd >= 0)
+			close(all->epoll_fd);
 		free(all);
 		return NULL;
 	}
+	all->poll.data = a;
+	a->open_handles++;
+	(void)uv_poll_start(&all->poll, UV_READABLE, on_events); /* otherwise the tick reads them */
 	return a->backends->node_ports = all;
 }
 
@@ -195,6 +207,20 @@ static const char *find_loss(const struct node_ports *all, const struct node_por
 		       : NULL;
 }
 
+/* The next Service may have the ports already. So no packet waits for the verdict, which a kube-proxy that exits would change. */
+static void doubt(const struct node_ports *all, const struct node_port_tie *t)
+{
+	bool is_doubted = !t->is_confirmed && all->proxy.is_up && t->proxy_run == all->proxy_run;
+
+	if (is_doubted == t->own->are_ports_doubted)
+		return;
+	t->own->are_ports_doubted = is_doubted;
+	if (is_doubted)
+		agent_local_stop(t->own);
+	agent_own_unwritten(t->own);
+	agent_invalidate(t->own->agent, AGENT_ROUTES, AGENT_SOON);
+}
+
 /* Only a later list from edgekube shows that the ports are still the same. */
 static void judge(const struct node_ports *all, struct node_port_tie *t, uint64_t now_ms)
 {
@@ -261,22 +287,16 @@ void agent_node_ports_reported(struct agent *a, bool is_listed)
 		all->listed_ms = all->reported_ms;
 }
 
-bool agent_node_ports_are_its_own(const struct own_backend *o)
-{
-	const struct model_service *s = agent_service_find(o->agent, o->model.service);
-
-	return o->tie && !o->tie->gone_ms && s && !model_backend_ports(&o->model, s).has_overflow;
-}
-
 void agent_node_ports_tick(struct agent *a)
 {
 	struct node_ports *all = a->backends->node_ports;
 	uint64_t now_ms = agent_now_ms(a);
 	struct node_port_tie *t;
 
-	if (!all || LIST_EMPTY(&all->ties))
+	if (!all)
 		return;
-	if (all->proxy.fd < 0 && now_ms >= all->proxy.closed_ms + RETRY_MS / 10) {
+	if (all->proxy.fd < 0 && !LIST_EMPTY(&all->ties) &&
+	    now_ms >= all->proxy.closed_ms + RETRY_MS / 10) {
 		const struct ip_addr loopback =
 			ip_from_bytes(AF_INET, (const uint8_t[]){127, 0, 0, 1});
 
@@ -287,8 +307,19 @@ void agent_node_ports_tick(struct agent *a)
 	{
 		if (t->port)
 			follow_port(all, t, now_ms);
+		doubt(all, t);
 		judge(all, t, now_ms);
 	}
+}
+
+static void on_closed(uv_handle_t *poll)
+{
+	struct agent *a = poll->data;
+
+	close(a->backends->node_ports->epoll_fd);
+	free(a->backends->node_ports);
+	a->backends->node_ports = NULL;
+	agent_handle_closed(a);
 }
 
 void agent_node_ports_close(struct agent *a)
@@ -298,7 +329,5 @@ void agent_node_ports_close(struct agent *a)
 	if (!all)
 		return;
 	close_line(all, &all->proxy, 0);
-	close(all->epoll_fd);
-	free(all);
-	a->backends->node_ports = NULL;
+	uv_close((uv_handle_t *)&all->poll, on_closed);
 }
