@@ -95,7 +95,7 @@ install: $(PROGS)
 	install -m 755 packaging/edge-generator $(DESTDIR)$(PREFIX)/lib/systemd/system-generators
 	for u in packaging/*.service packaging/*.socket; do sed 's,@PREFIX@,$(PREFIX),g' $$u > $(DESTDIR)$(PREFIX)/lib/systemd/system/$$(basename $$u); done
 # These keep their paths, so that the links in the manual work.
-DOC_FILES = $(shell find docs ! -type d) packaging/fail2ban.conf packaging/floating-hook.example packaging/prometheus/edge.rules.yml packaging/grafana/edge.json
+DOC_FILES = $(shell find docs packaging/ansible packaging/cloud-init ! -type d ! -name '.*') packaging/fail2ban.conf packaging/floating-hook.example packaging/prometheus/edge.rules.yml packaging/grafana/edge.json
 # Where Debian's zsh looks.
 ZSH_DIR = share/zsh/$(if $(filter /usr,$(PREFIX)),vendor-completions,site-functions)
 

@@ -58,7 +58,7 @@ BUILDS := tests/lib/test_release_builds.sh $(if $(SAN),,tests/lib/test_sanitizer
 # Every test, as an argument of $(RUN). A test is long if it needs the sanitizer build, or if its source has a comment line
 # "Long: why". All others are quick, so each test is in exactly one of `make test` and `make test-long`.
 TESTS  := $(foreach c,layers headers lint,check-$(c)=tests/lib/check_$(c).sh) \
-          tests/lib/test_lint_history.sh tests/lib/test_build_flags.sh tests/lib/test_case_filter.sh tests/lib/test_package.sh tests/bench/test_page.sh tests/bench/test_routes.sh tests/bpf/test_budgets.py tests/bpf/test_release.sh tests/lib/test_version.sh tests/lib/test_problem_reporters.sh tests/lib/test_downgrade_keys.sh $(VM) $(PLATFORM) $(BUILDS) $(NET) $(SIM) $(BPFT) $(UNIT) $(addprefix fuzz=,$(FUZZ)) $(ASAN_TESTS)
+          tests/lib/test_lint_history.sh tests/lib/test_build_flags.sh tests/lib/test_case_filter.sh tests/lib/test_package.sh tests/bench/test_page.sh tests/bench/test_routes.sh tests/bpf/test_budgets.py tests/bpf/test_release.sh tests/lib/test_version.sh tests/lib/test_problem_reporters.sh tests/lib/test_downgrade_keys.sh tests/ansible/test_files.sh $(VM) $(PLATFORM) $(BUILDS) $(NET) $(SIM) $(BPFT) $(UNIT) $(addprefix fuzz=,$(FUZZ)) $(ASAN_TESTS)
 LONG_RE := ^(\#|/\*| \*) Long: .
 MARKED := $(patsubst %.c,$(OUT)/%,$(shell grep -rlE --include='test_*' '$(LONG_RE)' tests))
 LONG   := $(filter $(MARKED) $(ASAN_TESTS),$(TESTS))
@@ -89,7 +89,7 @@ test: deps
 test-deps:
 	-$(Q)packaging/deps.sh /usr/lib/frr/bgpd:frr chromium:chromium promtool:prometheus /usr/include/pcre2.h:libpcre2-dev \
 		/usr/lib/$$(gcc -print-multiarch)/faketime/libfaketimeMT.so.1:libfaketime aarch64-linux-gnu-gcc:gcc-aarch64-linux-gnu \
-		$(if $(filter __x86_64__,$(CC_MACROS)),qemu-system-x86_64:qemu-system-x86) depmod:kmod cpio:cpio
+		$(if $(filter __x86_64__,$(CC_MACROS)),qemu-system-x86_64:qemu-system-x86) depmod:kmod cpio:cpio ansible-lint:ansible-lint
 
 test-long: ## all other tests: sanitizers, emulated kernels, long simulations, soaks, slow scenarios, lint of the history
 test-long: deps
@@ -106,6 +106,11 @@ test-kubernetes: deps
 	$(Q)tests/kubernetes/programs.sh >/dev/null
 	$(Q)$(MAKE) --no-print-directory lab
 	$(Q)JOBS=$(or $(JOBS),1) TEST_TIMEOUT=$(or $(TEST_TIMEOUT),1800) OUT=$(OUT) $(RUN) $(KUBERNETES)
+
+.PHONY: test-ansible
+test-ansible: ## the Ansible role and the cloud-init example on bare Debian machines; not in CI (ONLY=guide, upgrade, changes or cloud_init; CODENAME=trixie)
+test-ansible: lab
+	$(Q)rc=0; for name in $(or $(ONLY),guide upgrade changes cloud_init); do OUT=$(OUT) tests/ansible/test_$$name.sh || rc=1; done; exit $$rc
 
 # The long scripts start first, so that short tests fill the end of the run. .ci/run names further scripts in ALSO.
 check: ## the tests of both targets in one run, without make deps and make lint

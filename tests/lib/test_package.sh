@@ -20,6 +20,7 @@ ok 'the package builds without a git history' builds
 ok 'it contains the whole manual' diff -r docs "$doc/docs"
 ok '... the alert rules' cmp packaging/prometheus/edge.rules.yml "$doc/packaging/prometheus/edge.rules.yml"
 ok '... and the dashboard' cmp packaging/grafana/edge.json "$doc/packaging/grafana/edge.json"
+ok '... the Ansible role' diff -r -x '.*' packaging/ansible "$doc/packaging/ansible"
 
 links_work() {
 	local page target checked=0 rc=0

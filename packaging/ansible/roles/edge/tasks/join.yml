@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# Each host gets a token for one use. The token travels on standard input, and only through tasks with no_log.
+---
+- name: Report the join
+  ansible.builtin.debug:
+    msg: "would {{ 'create the mesh' if inventory_hostname == _edge_mesh.founder else 'join through ' ~ _edge_mesh.contact }}"
+  changed_when: true
+  when: ansible_check_mode
+
+- name: Join the mesh
+  when: not ansible_check_mode
+  vars:
+    # A token also expires by itself, in case the playbook is killed.
+    lifetime_s: 600
+  block:
+    - name: List the tokens of other people
+      ansible.builtin.command: edgectl --json mesh tokens
+      delegate_to: "{{ _edge_mesh.contact }}"
+      run_once: true
+      register: _edge_tokens_before
+      changed_when: false
+
+    - name: Create a token
+      ansible.builtin.command: edgectl mesh invite --for {{ lifetime_s }}
+      delegate_to: "{{ _edge_mesh.contact }}"
+      # sshd refuses many logins at a time.
+      throttle: 3
+      register: _edge_invitation
+      no_log: true
+      failed_when: false
+      changed_when: true
+      when: inventory_hostname != _edge_mesh.founder
+
+    - name: Join with the token
+      ansible.builtin.shell:
+        cmd: edgectl mesh join - {{ ([identity ~ edge_name] + _edge_node_options) | map('quote') | join(' ') }}
+        stdin: "{{ _edge_invitation.stdout }}"
+      vars:
+        identity: "{{ '--replace=' if edge_replace | bool and edge_name in _edge_mesh.names else '--name=' }}"
+      register: _edge_join
+      no_log: true
+      ignore_unreachable: true
+      failed_when: false
+      changed_when: true
+      when: _edge_invitation.rc | default(1) == 0
+
+    - name: List the tokens again
+      ansible.builtin.command: edgectl --json mesh tokens
+      delegate_to: "{{ _edge_mesh.contact }}"
+      run_once: true
+      register: _edge_tokens_after
+      changed_when: false
+
+    # Release 0.1 does not print the id of a new token.
+    - name: Revoke the tokens that were not used
+      ansible.builtin.command: edgectl mesh revoke {{ item }}
+      delegate_to: "{{ _edge_mesh.contact }}"
+      run_once: true
+      loop: >-
+        {{ (_edge_tokens_after.stdout | from_json).tokens | selectattr('uses') | selectattr('left_s', 'le', lifetime_s)
+           | map(attribute='id') | reject('in', (_edge_tokens_before.stdout | from_json).tokens | map(attribute='id') | list) | list }}
+      changed_when: true
+
+    - name: Show why the host has not joined
+      ansible.builtin.fail:
+        msg: "{{ failure.stderr | default('') or failure.msg | default('the command has failed') }}"
+      vars:
+        failure: "{{ _edge_invitation if _edge_invitation.rc | default(1) != 0 else _edge_join }}"
+      when: inventory_hostname != _edge_mesh.founder and _edge_join.rc | default(1) != 0
