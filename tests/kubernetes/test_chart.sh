@@ -100,6 +100,11 @@ if lacks_wireguard; then
 	echo "# $result"
 fi
 
+lab_in r-k1 nft 'table ip cut { chain out { type filter hook forward priority -1; udp dport 51820 drop; }; }'
+ok 'the mesh forgets nodes that are cut off' kube_wait eval 'is "$(node_names vps)" vps'
+lab_in r-k1 nft delete table ip cut
+ok '... and they return with their token' eval 'kube_wait has_state home-k1 alive && kube_wait has_state home-k2 alive && serves k1 && serves k2'
+
 # ---- the admission policy
 
 drop_port() { kc patch service "$1" --dry-run=server --type json -p '[{"op": "remove", "path": "/spec/ports/1"}]'; } # SERVICE
