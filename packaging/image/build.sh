@@ -76,7 +76,7 @@ add_files() {
 package_of() { # PATH...
 	local path patterns=()
 	for path; do
-		[[ $path != usr/lib/* ]] || path=$libraries/$(basename "$(realpath "$debian/$path")")
+		[[ $path != "$libraries"/* ]] || path=$libraries/$(basename "$(realpath "$debian/$path")")
 		patterns+=("/$path" "/${path#usr/}")
 	done
 	{ dpkg-query --root="$debian/" --search "${patterns[@]}" 2>/dev/null || true; } | grep -v '^diversion' | sed 's/: .*//' | sort -u
