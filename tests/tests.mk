@@ -95,7 +95,7 @@ test-long: ## all other tests: sanitizers, emulated kernels, long simulations, s
 test-long: deps
 	$(Q)$(MAKE) --no-print-directory check-long REQUIRE=bpf,net
 
-test-platforms: ## emulated network cards, Debian 13 with its kernel, and an emulated arm64 machine; not in CI (ONLY=cards, kernel, debian13 or arm64; VM_CACHE=folder for downloads)
+test-platforms: ## emulated network cards, Debian 13 with its kernel, and an emulated arm64 machine; not in CI (ONLY=cards, kernel, dist, debian13 or arm64; VM_CACHE=folder for downloads)
 	$(Q)tests/platforms/run.sh $(ONLY)
 
 # KUBERNETES=tests/kubernetes/test_x.sh runs one script.

@@ -60,7 +60,7 @@ fetch() {
 }
 
 fetch_foreign() {
-	tests/vm/unpack.sh "$arch" "$dir/layer" "linux-image-$arch" busybox-static bash dash coreutils diffutils findutils grep sed mawk \
+	packaging/unpack.sh "$arch" "$dir/layer" "linux-image-$arch" busybox-static bash dash coreutils diffutils findutils grep sed mawk \
 		util-linux mount hostname kmod procps iproute2 wireguard-tools jq curl nsd knot-dnsutils socat iputils-ping tcpdump tar gzip || exit
 	[ "$dir/layer/.packages" -nt "$dir/busybox" ] || return 0
 	ln -sf mawk "$dir/layer/usr/bin/awk"
