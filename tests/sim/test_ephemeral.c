@@ -261,6 +261,28 @@ static void test_summary_when_only_ephemeral_nodes_live_then_other_regions_take_
 	sim_seeds(2, outlive_the_permanent_node);
 }
 
+/* The deaf node calls its neighbour down, and the neighbour does the same. */
+static void deafen_a_delegate(uint64_t seed)
+{
+	struct sim *s = start(seed, true, 8);
+	size_t deaf = node_id_cmp(&s->node[2].id, &s->node[5].id) < 0 ? 2 : 5;
+	struct gossip_region seen;
+
+	for (size_t other = 0; other < NODES; other++)
+		sim_cut(s, other, deaf, other != deaf);
+	run(s, 10000);
+	assert_true(sim_region_at(s, 0, 2, &seen));
+	assert_int_equal(seen.down_count, 1);
+	assert_memory_equal(seen.down[0], s->node[deaf].id.b, sizeof(seen.down[0]));
+	sim_free(s);
+}
+
+static void test_region_when_its_lowest_node_only_sends_then_its_neighbour_counts(void **state)
+{
+	(void)state;
+	sim_seeds(2, deafen_a_delegate);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -278,6 +300,8 @@ int main(void)
 			test_summary_when_a_lone_ephemeral_node_forgets_then_the_regions_own_stays),
 		cmocka_unit_test(
 			test_summary_when_only_ephemeral_nodes_live_then_other_regions_take_it),
+		cmocka_unit_test(
+			test_region_when_its_lowest_node_only_sends_then_its_neighbour_counts),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

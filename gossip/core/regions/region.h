@@ -75,6 +75,7 @@ struct region_slot {
 	struct rblob *state; /* its last one, or NULL */
 	uint64_t cookie;     /* of the probe that is out, 0 = none */
 	uint64_t sent_ms, due_ms;
+	uint64_t asked_ms; /* when the first of the unanswered probes was sent */
 	uint64_t
 		told_cards; /* hash of our lowest cards that it has; sent_cards: the probe that is out brings them */
 	uint64_t sent_cards;

@@ -126,6 +126,8 @@ void region_hello(struct gossip_core *c, struct region *r, struct region_slot *s
 	uint64_t hash = own_cards_hash(c);
 	struct wire_out o;
 
+	if (!s->cookie)
+		s->asked_ms = c->now_ms;
 	s->cookie = core_random(c);
 	s->sent_ms = c->now_ms;
 	begin(c, &o, s->cookie, is_stranger ? WIRE_F_STRANGER : 0, r, &s->m->id);

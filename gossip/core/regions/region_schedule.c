@@ -13,7 +13,8 @@
 #define AGAIN_MS 300
 #define GIVEN_UP_MS 12000 /* who is silent for so long is asked every AWAY_MS, for ever */
 #define AWAY_MS 5000
-#define SAY_MS 5000 /* a view is said again, for who has just come */
+#define SAY_MS 5000  /* a view is said again, for who has just come */
+#define DEAF_MS 2500 /* three polls in a row are unanswered */
 #define SEEDS_MS 5000
 #define PUSH_MS 200
 #define TELL_PER_S 50
@@ -48,25 +49,34 @@ static void say_state(struct gossip_core *c)
 		c->regions->is_hurried = c->regions->is_dirty = true;
 }
 
+/* Lower is better. A delegate that sends but does not receive calls all its members down. */
+static int doubt_of(const struct gossip_core *c, const struct region *r,
+		    const struct region_slot *s)
+{
+	if (s->cookie && c->now_ms >= s->asked_ms + DEAF_MS + s->m->rtt_us / 1000)
+		return 2 + region_is_called_down(c, r, s);
+	return region_is_called_down(c, r, s);
+}
+
 /* Whose word counts: the lowest that we hear. Who is called down by all others will not be heard much longer; where they all call
  * each other that, we have no better. */
 static const struct region_slot *speaker_of(const struct gossip_core *c, const struct region *r)
 {
 	const struct region_slot *low = NULL;
-	bool is_low_down = false;
+	int low_doubt = 0;
 
 	for (size_t k = 0; k < REGION_SLOTS; k++) {
 		const struct region_slot *s = &r->slot[k];
-		bool is_down;
+		int doubt;
 
 		if (!s->state || !region_is_heard(c, s) || table_is_removed(c, &s->m->id))
 			continue;
-		is_down = region_is_called_down(c, r, s);
-		if (low &&
-		    (is_down != is_low_down ? is_down : node_id_cmp(&s->m->id, &low->m->id) > 0))
+		doubt = doubt_of(c, r, s);
+		if (low && (doubt != low_doubt ? doubt > low_doubt
+					       : node_id_cmp(&s->m->id, &low->m->id) > 0))
 			continue;
 		low = s;
-		is_low_down = is_down;
+		low_doubt = doubt;
 	}
 	return low;
 }
