@@ -27,6 +27,7 @@
 #include "bpf/worker/dp_life.h"
 #include "bpf/worker/dp_relay.h"
 #include "bpf/worker/dp_search.h"
+#include "bpf/worker/dp_socket.h"
 
 /* Beyond this a flow of ours may have gone elsewhere while its backend was dead: no backend is dead and well again sooner. */
 #define DP_DOUBT_S 1
@@ -120,7 +121,7 @@ static __always_inline enum dp_step dp_flow_begin(struct __sk_buff *skb, struct 
 		out = dp_handover();
 	if (out != DP_GO)
 		return out;
-	rc = dp_flow_new(w);
+	rc = dp_flow_new(w, dp_is_syn(&w->pkt) && dp_socket_is_foreign(skb, w));
 	if (rc == DP_R_FLOW_TABLE_FULL)
 		(void)dp_room_refuse();
 	if (rc)

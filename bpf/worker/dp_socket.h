@@ -105,6 +105,34 @@ static __always_inline __u32 dp_socket_first_look(struct __sk_buff *skb, const s
 	return dp_socket_state(skb, &w->rev_key, r, 0) & DP_FLOW_HAD_SOCKET;
 }
 
+/* Does the backend in hop.slot have another connection from the address and port of the SYN dp_work.pkt? The flow table cannot
+ * tell, because it lacks the direct connections that are idle or older than the backend's first flow. */
+/* Work: reads pkt; changes hop, rev_key. */
+__noinline int dp_socket_is_foreign(struct __sk_buff *skb, struct dp_work *w)
+{
+	struct dp_local *l = w ? dp_local_get(w->hop.slot) : 0;
+	struct bpf_sock_tuple t __attribute__((aligned(8)));
+	struct dp_flow_rev *r;
+	struct bpf_sock *sk;
+	__u32 bytes, state;
+
+	if (!l || (l->ifindex && !l->netns))
+		return 0;
+	w->hop.cport_be = w->pkt.sport_be;
+	w->hop.bport_be = dp_backend_port(&w->pkt, l);
+	bytes = dp_socket_name(&t, w->pkt.src, w->hop.cport_be, l->addr, w->hop.bport_be);
+	sk = bpf_skc_lookup_tcp(skb, &t, bytes, l->ifindex ? l->netns - 1 : BPF_F_CURRENT_NETNS, 0);
+	if (!sk)
+		return 0;
+	state = sk->state;
+	bpf_sk_release(sk);
+	if (state != BPF_TCP_ESTABLISHED)
+		return 0;
+	dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
+	r = dp_rev_find(&w->rev_key, 0);
+	return !r || !dp_rev_is_of(r, &w->pkt);
+}
+
 /* Records whether a limited application still has its socket after its FIN. */
 static __always_inline void dp_socket_note_reading(struct __sk_buff *skb, const struct dp_work *w,
 						   struct dp_flow_rev *r)

@@ -315,6 +315,39 @@ static void test_fin_when_it_is_unacknowledged_then_only_close_returns_the_place
 		}
 }
 
+/* Returns the client port that the application sees for a SYN through the VIP. */
+static uint16_t port_of_syn(uint16_t port)
+{
+	struct pkt_spec in = {.src = g->client,
+			      .dst = g->vip,
+			      .sport = port,
+			      .dport = 80,
+			      .l4_proto = IPPROTO_TCP,
+			      .tcp_flags = SYN};
+	struct bf_out out;
+
+	bf_run(b, BF_PUB_IN, &(struct bf_in){.pkt = in}, &out);
+	bf_expect_reason(b, DP_R_LOCAL_DELIVERED, g->addr);
+	return out.seen.sport;
+}
+
+/* A direct connection has no entry if it is older than the backend or has been idle. */
+static void test_syn_when_a_direct_connection_has_its_port_then_it_gets_another(void **state)
+{
+	for (g = guests; g < guests + 2; g++) {
+		start(state);
+		connect_client();
+		int server = accept_client();
+		uint16_t port = port_of_syn(SEEN);
+
+		assert_int_not_equal(port, SEEN);
+		assert_int_equal(port_of_syn(SEEN), port);
+		assert_int_equal(port_of_syn(HIDDEN), HIDDEN);
+		close(listener);
+		abort_connection(server);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -327,6 +360,8 @@ int main(void)
 		cmocka_unit_test(test_fin_when_the_application_still_reads_then_it_keeps_a_place),
 		cmocka_unit_test(
 			test_fin_when_it_is_unacknowledged_then_only_close_returns_the_place),
+		cmocka_unit_test(
+			test_syn_when_a_direct_connection_has_its_port_then_it_gets_another),
 	};
 
 	return cmocka_run_group_tests(tests, bf_group_setup, bf_group_teardown);
