@@ -5,8 +5,11 @@
 . tests/ansible/traffic.sh
 SERVERS=({ams,fra,nyc}-{1,2,3})
 
-has_prefixes() { # REGION: its router has both from its own edge
-	lab_birdc "r-$1" show route protocol edge | grep -c -e '^198.51.100.0/24' -e '^2001:db8:100::/48' | grep -x 2
+has_prefixes() { # REGION PREFIXES: its router has exactly these from its own edge
+	is "$(lab_birdc "r-$1" show route protocol edge | grep -oE '^[0-9a-f:.]+/(24|48)' | xargs)" "$2"
+}
+add_ipv6_service() {
+	on ams-2 edgectl service add six --vip 2001:db8:100::7 --port udp/7000 && on ams-2 edgectl backend add six "[$(lab_addr6 ams-2)]:7000"
 }
 client_gets_answer() { like "$(lab_in c-fra sh -c "$(guide_command 'client[$]' socat)")" 'fra-[23]'; }
 prepare_prometheus() {
@@ -30,7 +33,7 @@ began=$SECONDS
 must 'one command sets up nine bare machines' play
 echo "# it took $((SECONDS - began)) s; load $(cut -d' ' -f1-3 /proc/loadavg)"
 for region in ams fra nyc; do
-	ok "... the router in $region has both prefixes" has_prefixes $region
+	ok "... the router in $region has the prefix that contains a VIP" has_prefixes $region 198.51.100.0/24
 	ok '... and its client is served in that region' is_served_by $region "$region-[23]"
 done
 ok "... the guide's client gets an answer" client_gets_answer
@@ -49,6 +52,10 @@ must 'Prometheus is installed and added to the inventory' prepare_prometheus
 ok '... the playbook changes only that machine' changes_only monitor
 ok '... which scrapes nine nodes' lab_wait 'nine targets' 120 counts_nine
 ok '... and evaluates all rules' lab_wait 'the rules' 120 has_all_rules
+ok 'a service gets an IPv6 VIP' add_ipv6_service
+for region in ams fra nyc; do
+	ok "... and the router in $region gets that prefix too" soon has_prefixes $region '198.51.100.0/24 2001:db8:100::/48'
+done
 power_off nyc-3
-ok '... which notice a lost node' lab_wait 'an alert' 120 alerts_about nyc-3
+ok 'the rules notice a lost node' lab_wait 'an alert' 120 alerts_about nyc-3
 fleet_end

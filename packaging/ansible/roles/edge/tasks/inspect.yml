@@ -35,7 +35,7 @@
         fail_msg: "{{ faults }}"
         quiet: true
       vars:
-        faults: "{{ lookup('template', 'faults.j2').splitlines() | select | list }}"
+        faults: "{{ (lookup('template', 'faults.j2') or '').splitlines() | select | list }}"
 
     - name: Work out what the host should have
       ansible.builtin.set_fact:
@@ -65,7 +65,7 @@
 
     - name: Find the mesh
       ansible.builtin.set_fact:
-        _edge_mesh: "{{ lookup('template', 'mesh.json.j2', convert_data=false) | from_json }}"
+        _edge_mesh: "{{ lookup('template', 'mesh.json.j2') | from_yaml }}"
         _edge_services: "{{ lookup('template', 'services.conf.j2') }}"
       run_once: true
 

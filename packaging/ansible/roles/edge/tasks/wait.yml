@@ -3,7 +3,7 @@
 ---
 - name: Wait for the status
   vars:
-    _edge_faults: "{{ lookup('template', 'new_problems.j2').splitlines() | select | list }}"
+    _edge_faults: "{{ (lookup('template', 'new_problems.j2') or '').splitlines() | select | list }}"
     _edge_attempts: "{{ edge_timeout | int // 3 + 1 }}"
   block:
     - name: Wait until the status has no new problem
