@@ -62,8 +62,8 @@ run() { # PATTERN [not]: those commands
 }
 run '^edgectl service add '
 run '^edgectl backend add '
-# The troubleshooting page looks at the service of the containers page.
-ok 'a service in a container' eval 'lab_ctl fra-1 service add web --vip 198.51.100.80 --port tcp/80 && lab_ctl fra-1 backend add web 10.88.1.2:8080 --check tcp'
+# The troubleshooting page looks at the service web, which another page has added.
+ok 'a service in a container' lab_ctl fra-1 backend add web 10.88.1.2:8080 --check tcp
 ok 'its backends are well' lab_wait 'two' 10 passing fra-1 2
 lab_ctl fra-1 export >"$LAB_DIR/all.edge"
 key_ids() { lab_ctl fra-1 --json keys list | jq -r '.keys[].id'; }

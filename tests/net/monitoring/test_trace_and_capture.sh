@@ -57,9 +57,9 @@ ok 'trace tells people, step by step' for_people
 elsewhere() {
 	local t
 	t=$(ctl trace udp "$C4:4444" "$V4.1:7" --node fra-2 2>&1)
-	is "$? $t" '1 edgectl: trace: this is node fra-1; run the command on fra-2'
+	like "$? $t" '0 *edge fra-2*is a VIP*service*echo*'
 }
-ok "trace of another node's maps is refused" elsewhere
+ok "trace --node reads that node's maps" elsewhere
 quiet() {
 	local before after
 	before=$(ctl --json stats | jq -c '[.reasons, .services, .backends]')

@@ -290,9 +290,8 @@ static void test_load_when_a_line_is_wrong_then_file_line_key_value_and_want(voi
 		 ":9: key: got 'prot', want device, address, port, cluster, "
 		 "key_file, seed, service_writers, transport, site_device, wireguard, "
 		 "wireguard_pub, endpoint, wireguard_key, peer or mtu"},
-		{"[mash]\n",
-		 ":9: section: got 'mash', want node, mesh, edge, worker, containers, regions, "
-		 "monitor or forwarder"},
+		{"[mash]\n", ":9: section: got 'mash', want node, mesh, edge, worker, containers, "
+			     "kubernetes, regions, monitor or forwarder"},
 		{"port = 70\u2013\u2013\n", ":9: port: got '70--', want a port from 1 to 65535"},
 		{"port = 70 # \xfc\nendpoint = \xfc\n",
 		 ":10: line: got byte 0xfc at column 12, want UTF-8 (only comments may use another "
@@ -390,8 +389,7 @@ static void test_load_when_the_file_is_odd_then_refused(void **state)
 	assert_int_equal(load_bytes(longest, 7 + FILES_LINE_MAX + 11, &c, &e), -EINVAL);
 	snprintf(want, sizeof(want),
 		 "%s:3: section: got 'nowhere', want node, mesh, edge, worker, containers, "
-		 "regions, monitor or "
-		 "forwarder",
+		 "kubernetes, regions, monitor or forwarder",
 		 path);
 	assert_string_equal(e.text, want);
 	longest[7 + FILES_LINE_MAX] = ' ';
@@ -467,7 +465,7 @@ static void test_example_when_read_then_good_and_complete(void **state)
 
 		if (d.is_required ||
 		    (d.is_list && strcmp(d.name, "peer") != 0 && strcmp(d.name, "share") != 0 &&
-		     strcmp(d.section, "containers") != 0))
+		     strcmp(d.section, "containers") != 0 && strcmp(d.section, "kubernetes") != 0))
 			snprintf(line, sizeof(line), "\n%s = ", d.name);
 		else
 			snprintf(line, sizeof(line), "\n#%s = %s", d.name, d.def ? d.def : "");

@@ -130,7 +130,7 @@ static void test_apply_when_files_are_wrong_then_all_faults_and_exit_1(void **st
 	(void)state;
 	must_start();
 	assert_int_equal(apply("[service a]\nvip = x\nport = y\n", "--yes"), 1);
-	assert_non_null(strstr(err_out, ":2: vip: got 'x', want an IPv4 or IPv6 address"));
+	assert_non_null(strstr(err_out, ":2: vip: got 'x', want shared, shared6, or an address"));
 	assert_non_null(strstr(err_out, ":3: port: got 'y', want udp/PORT"));
 	/* What the mesh says of them has its line too. */
 	assert_int_equal(apply("\n[service bad]\nvip = 192.0.2.1\nport = udp/1\n", "--yes"), 1);
