@@ -37,6 +37,8 @@ def needs_of(preset):
     needs = f"{preset.needs} {setting('WITH')}"
     if setting("WIREGUARD"):
         needs += f" mesh={setting('WIREGUARD')}"
+    if setting("LAB_OLD"):
+        needs += " place!=kubernetes"
     if patterns := setting("T").split():
         faults, variants = (
             [

@@ -89,7 +89,9 @@ choice(
 )
 choice("traffic", "family", "4 6")
 choice("traffic", "vip", "own", {"shared": "origin=home"})
-choice("traffic", "place", "host container proxy")
+# No annotation has these options.
+KUBERNETES = "old=none check!=exec quic-id=default watch=default"
+choice("traffic", "place", "host container proxy", {"kubernetes": KUBERNETES})
 # The number of backends in the clients' region, and the other regions with one.
 choice("traffic", "near", "2 1 3", {"0": "far!=none"})
 choice("traffic", "far", "all none", {"all": "regions!=1", "last": "regions=3|4"})

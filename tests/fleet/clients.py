@@ -48,7 +48,7 @@ class Flow(contextlib.AbstractContextManager):
         self.is_tcp = protocol == "tcp"
         family = socket.AF_INET6 if ":" in source else socket.AF_INET
         kind = socket.SOCK_STREAM if self.is_tcp else socket.SOCK_DGRAM
-        self.sock = service.lab.loop.socket(region, family, kind)
+        self.sock = service.lab.loop.socket(f"c-{region}", family, kind)
         self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, self.is_tcp)
         # A UDP port that is used again would continue its old flow.
         while True:

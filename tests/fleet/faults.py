@@ -23,7 +23,7 @@ from bans import banned
 from mesh import EDGE, ROUTER
 from steps import added, dead_gateway, default_check, deleted, full_queue, joined
 from steps import killed, link, mode, nft, ordered, policy, removed, setting, shell
-from steps import signals, started, tc, vpn
+from steps import signals, started, tc, unready, vpn
 
 # The namespaces of a backend's application and of its node.
 APP, NODE = "{space}", "{node}"
@@ -40,6 +40,7 @@ DETOUR_S = 10  # A worker has this long to bypass its own broken routes.
 ALONE = "scope=one second=none"
 # All clients come through EDGE to another node of its region.
 VIA_TUNNEL = "roles=split origin=home near!=0 dial=default"
+CONTAINED = "place=container|kubernetes"
 
 
 @dataclasses.dataclass(eq=False)
@@ -97,7 +98,7 @@ def app_fault(name, *steps, **options):
 
 def route_fault(name, *steps, **options):
     """Only a container's routes can lose a reply. Those of a worker cannot."""
-    fault(name, "way_back", *steps, needs="place=container origin=home", **options)
+    fault(name, "way_back", *steps, needs=f"{CONTAINED} origin=home", **options)
     needs = f"place=host return=default {VIA_TUNNEL} {ALONE}"
     fault(f"host-{name}", "", *steps, needs=needs, outage_s=DETOUR_S, **options)
 
@@ -176,8 +177,8 @@ fault(
     nft(APP, "ingress device eth0", f"{REQUEST} drop", "netdev"),
 )
 MIRROR = tc(APP, "eth0", "ingress", "dport {port}")
-fault("ingress-tc", "worker", MIRROR, needs="place=container")
-fault("host-ingress-tc", "worker", MIRROR, needs=f"place!=container {VIA_TUNNEL}")
+fault("ingress-tc", "worker", MIRROR, needs=CONTAINED)
+fault("host-ingress-tc", "worker", MIRROR, needs=f"place=host|proxy {VIA_TUNNEL}")
 fault(
     "address-removed",
     "worker",
@@ -195,7 +196,7 @@ fault(
     "worker",
     setting(APP, "net.ipv4.conf.all.rp_filter", 1, 0),
     vpn(APP, "{clients}"),
-    needs="family=4 place=container origin=home",
+    needs=f"family=4 {CONTAINED} origin=home",
 )
 for name, damage in {
     "drop": nft(NODE, "output", f"{REQUEST} drop", "bridge"),
@@ -213,7 +214,7 @@ for name, damage in {
         f"bridge-{name}",
         "worker",
         damage,
-        needs="place=container",
+        needs=CONTAINED,
         ends=name in ("port-down", "port-removed"),
     )
 fault(
@@ -241,15 +242,15 @@ fault("postrouting-drop", "way_back", nft(APP, "postrouting", f"{OWN_REPLY} drop
 # is silent. Only a distant client pauses so long between its retransmissions.
 for name, damage, needs in [
     ("drop", nft(APP, "egress device eth0", f"{REPLY} drop", "netdev"), ""),
-    ("tc", tc(APP, "eth0", "egress", "sport {port}"), "place=container"),
-    ("full-queue", full_queue(APP, "eth0"), "place=container"),
+    ("tc", tc(APP, "eth0", "egress", "sport {port}"), CONTAINED),
+    ("full-queue", full_queue(APP, "eth0"), CONTAINED),
 ]:
     fault(f"egress-{name}", "way_back", damage, needs=needs, ends_with="announce=bgp")
 fault(
     "output-changes-port",
     "way_back",
     nft(APP, "output", f"oif != lo {REPLY} {{protocol}} sport set {{last_port}}"),
-    traceless="protocol=udp place!=container",
+    traceless="protocol=udp place=host|proxy",
     changes_source=True,
 )
 route_fault("route-blackhole", added(APP, "ip route add blackhole {clients}"))
@@ -259,7 +260,7 @@ fault(
     "route-no-default",
     "way_back",
     deleted(APP, "{ip} route del default via {net}1"),
-    needs="place=container",
+    needs=CONTAINED,
 )
 route_fault(
     "rule-prohibit",
@@ -269,7 +270,7 @@ route_fault(
 )
 route_fault("vpn-split", vpn(APP, "{clients}"))
 INTERNET = "0.0.0.0/1", "128.0.0.0/1", "2000::/3"
-fault("vpn-full", "way_back", vpn(APP, *INTERNET), needs="place=container")
+fault("vpn-full", "way_back", vpn(APP, *INTERNET), needs=CONTAINED)
 
 # ---- The edge, and from there back to the client
 
@@ -312,7 +313,7 @@ CLOSES = dict(is_change=True, closes=True)
 fault("add", "", joined(), is_change=True)
 fault("weight", "", ordered("set --weight 20", "set --weight 100"), is_change=True)
 SECOND_ADDRESS = added(APP, "ip addr add {spare_net}{host} dev lo")
-fault("container-gains-address", "", SECOND_ADDRESS, needs="place=container")
+fault("container-gains-address", "", SECOND_ADDRESS, needs=CONTAINED)
 fault(
     "container-small-mtu",
     "",
@@ -327,6 +328,9 @@ fault(
 )
 fault("drain", "", ordered("drain", "undrain"), needs=SPARE, **CLOSES)
 fault("remove", "", removed(), needs=SPARE, ends=True, **CLOSES)
+# A health check would fail as well, and move the established UDP flows.
+READINESS = f"{SPARE} place=kubernetes check=default"
+fault("pods-unready", "", unready(), needs=READINESS, **CLOSES)
 # An edge of the last release ignores filters with an owner.
 fault("ban", "", banned(), needs=f"old=none {ALONE}")
 CHECKED = f"{SPARE} check=request panic=default"
@@ -340,14 +344,15 @@ for name, change, reverse, needs in [
     ("removed", "off", "{check}", INHERITED + " old=none"),
 ]:
     fault(f"default-check-{name}", "", default_check(change, reverse), needs=needs)
-DEPLOYS = dict(needs=f"{CHECKED} {ALONE}", script=deploys.run, is_change=True)
+BY_HAND = "place!=kubernetes"  # edgekube decides which backends exist.
+DEPLOYS = dict(needs=f"{CHECKED} {ALONE} {BY_HAND}", script=deploys.run, is_change=True)
 fault("deploys", "", **DEPLOYS)
 fault("deploys-two-protocols", "", ports=(PORT, OTHER_PROTOCOL), **DEPLOYS)
 
 # ---- Mistakes by an operator
 
 edge_fault("closed-and-undone", "edge", mistakes.undone(), needs="old=none")
-UNDONE = dict(needs=f"old=none {SPARE}", ends=True, **CLOSES)
+UNDONE = dict(needs=f"old=none {SPARE} {BY_HAND}", ends=True, **CLOSES)
 fault("removed-and-undone", "", mistakes.removal_undone(), **UNDONE)
 fault("refused", "", mistakes.refused(), needs=f"protect=on old=none {ALONE}")
 fault("guard-keeps", "", script=mistakes.guarded_tuning, needs=f"old=none {ALONE}")
@@ -388,6 +393,7 @@ calm(
     "range-scan",
     dict(STRANGERS, ports="{protocol}/{next_port}-{last_port}"),
     declared_ports=["{protocol}/{port}-{last_port}"],
+    needs="place!=kubernetes",  # A Service has no ranges.
 )
 calm(
     "protocol-scan",

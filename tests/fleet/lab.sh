@@ -8,6 +8,7 @@ export LAB_CROWDED=1
 . tests/lab/paths.sh
 . tests/lab/disk.sh
 . tests/fleet/ephemeral.sh
+. tests/fleet/kubernetes.sh
 
 # The clients of region R own 100.(64+R).0.0/16 and 2001:db8:(64+R)::/48. Replies to forged sources end at the router.
 add_region() { # NAME

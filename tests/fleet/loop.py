@@ -41,7 +41,7 @@ def pause(seconds):
 class Loop(threading.Thread):
     def __init__(self, mesh):
         super().__init__(daemon=True)
-        self.mesh, self.region = mesh, None
+        self.mesh, self.space = mesh, None
         self.is_running = True
         self.longest_pause_s = 0
         self.lagged = 0  # the last time at which the clients were late
@@ -53,12 +53,12 @@ class Loop(threading.Thread):
     def spawn(self, task):
         self._new.append(task)
 
-    def socket(self, region, family, kind):
-        if region != self.region:
-            with open(f"/run/netns/{self.mesh.namespace('c-' + region)}", "rb") as file:
+    def socket(self, space, family, kind):
+        if space != self.space:
+            with open(f"/run/netns/{self.mesh.namespace(space)}", "rb") as file:
                 if _libc.setns(file.fileno(), CLONE_NEWNET):
                     raise RuntimeError(f"setns: {os.strerror(ctypes.get_errno())}")
-            self.region = region
+            self.space = space
         return socket.socket(family, kind | socket.SOCK_NONBLOCK)
 
     def run(self):

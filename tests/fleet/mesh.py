@@ -69,6 +69,7 @@ class Mesh:
         self.old = (os.environ.get("LAB_OLD") or old).split()
         self.upgraded = []  # Those of them that no longer run the last release.
         self.ephemeral = [n for n in self.new_nodes() if has_ephemeral and n.i > 1]
+        self.clusters = []  # the nodes that run edgekube
         self.timers = os.environ.get("LAB_TIMERS") or preset.timers
         self.serials = itertools.count()
         self.ports = itertools.cycle(range(10000, 32000, 10))
@@ -103,7 +104,7 @@ class Mesh:
         self._shell.stdin.close()
         self._shell.wait()
 
-    def build(self):
+    def build(self, has_kubernetes):
         if self.timers == "real":
             self.lab("lab_pause_together")
         if self.layout["announce"] == "bgp":
@@ -122,7 +123,10 @@ class Mesh:
             self.lab(f"configure {EDGE} mesh 'endpoint = 10.1.1.2:51820'")
         edges = " ".join(node.name for node in self.edges(HOME))
         self.lab(f"announce_{self.layout['announce']} {edges}")
+        self.clusters = [n for n in self.nodes if has_kubernetes and n.role != "edge"]
+        self.in_clusters("add_cluster {node}")
         self.lab("start_all")
+        self.in_clusters("lab_start {node} edgekube")
         for node in self.nodes:
             self.lab(f"watch_uplink {node.name} && soon sees_a_leak {node.name}")
         capture = (
@@ -185,6 +189,10 @@ class Mesh:
                     break
                 output += line
         raise Failure(f"{command}: {output}")
+
+    def in_clusters(self, command):
+        for node in self.clusters:
+            self.lab(command.format(node=node.name))
 
     def device(self, node):
         return self.lab(f"echo ${{LAB_WG_DEV[{node}]}}")

@@ -8,7 +8,8 @@ import series
 from faults import DETOUR_S, INTERNET, Fault
 from mesh import EDGE, HOME, OUT, ROUTER, WORKER
 from oracle import BYPASS_S
-from steps import added, deleted, full_queue, nft, no_gre, program, shell, vpn
+from steps import added, deleted, full_queue, kubernetes_away, nft, no_gre, program
+from steps import shell, vpn
 
 WIREGUARD = "udp dport 51820"
 TO_WORKER = f"ip saddr 10.1.1.2 ip daddr 10.1.2.2 {WIREGUARD}"
@@ -94,7 +95,7 @@ fault(
     "worker-firewall-enabled",
     "worker",
     nft(WORKER, "input", f"{WIREGUARD} accept; iif eth0 meta l4proto != icmpv6 drop"),
-    hits=lambda backend: on_worker(backend) and backend.service.has("place!=container"),
+    hits=lambda backend: on_worker(backend) and backend.service.has("place=host|proxy"),
 )
 BYPASSED = dict(needs="roles!=both", outage_s=DETOUR_S)
 fault("machine", "worker-vpn-full", "", vpn(WORKER, *INTERNET), **BYPASSED)
@@ -135,6 +136,15 @@ for name, damage, needs, stops in [
 ]:
     options = dict(GONE, needs=f"ephemeral={needs}", stops=stops)
     fault("machine", f"ephemeral-{name}", "tunnel", damage, **options)
+
+# ---- Kubernetes on all workers. The backends stay, so no flow may be lost.
+
+for name, commands in {
+    "edgekube-killed": ("lab_kill {node} edgekube KILL", "lab_start {node} edgekube"),
+    "api-server-away": ("stop_api {node}", "start_api {node}"),
+}.items():
+    options = dict(hits=lambda backend: False, needs="place=kubernetes")
+    fault("machine", name, "", kubernetes_away(*commands), **options)
 
 # ---- Disks. A node that runs from memory may lose no flow.
 

@@ -154,7 +154,7 @@ class Oracle:
         if self.broken and self._may_be_forgotten():
             hops.add("edge")
         # The kernel counts send errors for a whole namespace, which other cases share.
-        is_shared = "udp" in self.service.protocols and self.has("place!=container")
+        is_shared = "udp" in self.service.protocols and self.has("place=host|proxy")
         if "application" in hops and is_shared and self.case.lab.loses_replies:
             hops.add("way_back")
         return hops

@@ -93,7 +93,7 @@ class Lab:
         self.loses_replies = any(
             values["fault"] in FAULTS
             and "way_back" in FAULTS[values["fault"]].hops
-            and plan.matches(values, "place!=container")
+            and plan.matches(values, "place=host|proxy")
             for values in cases
         )
 
@@ -199,7 +199,7 @@ def run_lab(cases, preset, report):
         rounds[values["variant"]].append(values)
     with Mesh(cases[0], preset) as mesh:
         try:
-            mesh.build()
+            mesh.build(any(values["place"] == "kubernetes" for values in cases))
             with contextlib.closing(Lab(mesh, cases, report)) as lab:
                 lab.observer.await_all("a healthy mesh", lambda s: not s.problems)
                 for each in rounds.values():

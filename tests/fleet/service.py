@@ -13,6 +13,7 @@ import time
 
 from clients import Stream
 from mesh import EDGE, HOME, OUT, REGIONS, Failure, run, wait_until
+from pods import Pod
 
 # The names that the commands of faults use, for IPv4 and for IPv6. Each service has a
 # number n, so that a fault of its addresses affects no other service.
@@ -115,7 +116,7 @@ class Backend:
             and service.has("place=proxy family=6")
             and "udp" in service.protocols
         )
-        is_container = service.has("place=container")
+        is_container = service.has("place=container|kubernetes")
         host = service.borrow(mesh.hosts[node])
         words = service.words | service.of_family(NODE_WORDS, **node._asdict())
         net = words["container_net" if is_container else "host_net"]
@@ -139,7 +140,9 @@ class Backend:
             unit=unit,
             cgroup=f"{parent}/{unit}",
         )
-        self.front = f"{bracketed(self.words['addr'])}:{port}"
+        self.pod = Pod(self) if service.has("place=kubernetes") else None
+        front = self.fill("{host_net}2" if self.pod else "{addr}")
+        self.front = f"{bracketed(front)}:{port}"
         self.address = f"{service.name}/{self.front}"
         self.spec = f"{node.name}/{self.address}"
         if is_container:
@@ -209,19 +212,24 @@ class Backend:
     def register(self):
         roles = "all", self.role, "old" if self.node.name in self.mesh.old else "new"
         options = [
-            self.fill(word)
+            [self.fill(word) for word in words.split()]
             for needs, role, words in OPTIONS
             if self.service.has(needs) and role in roles
-            for word in words.split()
         ]
-        self.ctl("add", *options)
+        if self.pod:
+            self.pod.publish(options)
+        else:
+            self.ctl("add", *itertools.chain(*options))
         self.is_registered = True
 
     def remove(self):
         if self.is_registered:
             self.is_registered = False
             self.unwatch("udp")  # A datagram may then answer a direct client.
-            self.ctl("rm", "--force")
+            if self.pod:
+                self.pod.withdraw()
+            else:
+                self.ctl("rm", "--force")
 
     def unwatch(self, protocols="tcp udp", offsets=(0, 1)):
         """Let a container send from its own address and these of its ports."""

@@ -6,6 +6,7 @@ Names in braces are the backend's words; see service.py.
 
 import contextlib
 
+from mesh import Failure, wait_until
 from service import end
 
 
@@ -85,6 +86,40 @@ def removed(backend):
     backend.remove()
     yield
     backend.register()
+
+
+@step
+def unready(backend):
+    """kube-proxy drops new flows only after all nodes have had time to avoid them."""
+    if backend.service.has("hash=source"):  # Its clients must not stay together.
+        backend.failing.begin()
+    backend.pod.set_ready(False)
+    backend.service.lab.observer.await_all(
+        f"the drain of {backend.spec}",
+        lambda sample: backend.spec not in sample.services[backend.service.name],
+    )
+    backend.pod.set_rule("drop")
+    yield
+    backend.pod.set_rule("dnat to {addr}")
+    backend.pod.set_ready(True)
+
+
+@step
+def kubernetes_away(backend, damage, repair):
+    """The damage lasts until each cluster's node reports it."""
+    mesh, latest = backend.mesh, backend.service.lab.observer.latest
+
+    def all_report(is_away):
+        found = ({p["id"] for p in latest[node].problems} for node in mesh.clusters)
+        return all(("kubernetes_unreachable" in ids) == is_away for ids in found)
+
+    mesh.in_clusters(damage)
+    yield
+    if not wait_until(lambda: all_report(True)):
+        raise Failure("status does not report kubernetes_unreachable")
+    mesh.in_clusters(repair)
+    if not wait_until(lambda: all_report(False)):
+        raise Failure("status still reports kubernetes_unreachable")
 
 
 @step

@@ -4,4 +4,4 @@
 # Alone: it measures how soon status names a fault
 # Long: each fault lasts 16 s
 # A partial loss is left out, because chance decides how soon it shows.
-KIND=sabotage SEED=1 CASES=118 WITH='flood=no near!=3 fault!=app-lossy|calm-polls' exec python3 -B tests/fleet
+KIND=sabotage SEED=1 CASES=118 WITH='flood=no near!=3 place!=kubernetes fault!=app-lossy|calm-polls' exec python3 -B tests/fleet

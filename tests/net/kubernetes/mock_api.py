@@ -1,11 +1,15 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-"""mock_api.py FOLDER SERVICES ENDPOINTS: an API server that fails on request.
+"""mock_api.py FOLDER [SERVICES ENDPOINTS]: an API server that fails on request.
 
 It serves HTTPS on port 6443 with FOLDER/api.pem, and accepts the token in FOLDER/token.
 Each Service joins the edge service "web" and has ENDPOINTS endpoints. Every second
 Service has one of them on the node "here". Changes of FOLDER/fault take effect at
 once, and end the watches. Each write is a line of FOLDER/writes.
+
+Without the numbers, the objects come from FOLDER/services and FOLDER/endpointslices.
+Each of their lines is an event of a watch. The server then ignores tokens and faults,
+and returns no written status.
 """
 
 import http.server
@@ -17,7 +21,7 @@ import time
 import urllib.parse
 
 FOLDER = pathlib.Path(sys.argv[1])
-SERVICES, ENDPOINTS = int(sys.argv[2]), int(sys.argv[3])
+SERVICES, ENDPOINTS = map(int, sys.argv[2:] or (0, 0))
 statuses = {}
 
 
@@ -143,6 +147,47 @@ class Handler(http.server.BaseHTTPRequestHandler):
     do_POST = do_PATCH
 
 
+def events_after(path, version):
+    """Yield the complete events of a file. A version is a position in that file."""
+    with open(FOLDER / path.split("/")[-1], "rb") as file:
+        file.seek(version)
+        while (line := file.readline()).endswith(b"\n"):
+            event = json.loads(line)
+            event["object"]["metadata"]["resourceVersion"] = str(file.tell())
+            yield event, file.tell()
+
+
+class FileHandler(Handler):
+    def do_GET(self):
+        url = urllib.parse.urlparse(self.path)
+        query = dict(urllib.parse.parse_qsl(url.query))
+        if "watch" in query:
+            self.follow(
+                url.path, int(query["resourceVersion"]), int(query["timeoutSeconds"])
+            )
+        else:
+            self.list_objects(url.path)
+
+    def follow(self, path, version, seconds):
+        deadline = time.monotonic() + seconds
+        self.send_response(200)
+        self.end_headers()
+        self.close_connection = True
+        while time.monotonic() < deadline:
+            for event, version in events_after(path, version):
+                self.send_event(event)
+            time.sleep(0.1)
+
+    def list_objects(self, path):
+        latest, version = {}, 0
+        for event, version in events_after(path, 0):
+            latest[event["object"]["metadata"]["name"]] = event
+        items = [e["object"] for e in latest.values() if e["type"] != "DELETED"]
+        kind = "ServiceList" if path.endswith("/services") else "EndpointSliceList"
+        metadata = {"resourceVersion": str(version)}
+        self.reply(200, {"kind": kind, "metadata": metadata, "items": items})
+
+
 class Server(http.server.ThreadingHTTPServer):
     def handle_error(self, *_):
         pass  # edgekube hangs up on a reply that is too large
@@ -151,7 +196,7 @@ class Server(http.server.ThreadingHTTPServer):
 def main():
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(FOLDER / "api.pem")
-    server = Server(("127.0.0.1", 6443), Handler)
+    server = Server(("127.0.0.1", 6443), Handler if sys.argv[2:] else FileHandler)
     server.socket = context.wrap_socket(server.socket, server_side=True)
     server.serve_forever()
 
