@@ -162,8 +162,10 @@ static struct traffic_exits new_exits(struct agent *a)
 		return (struct traffic_exits){0};
 	now = (struct traffic_exits){
 		.from_here = reason[DP_R_LOCAL_DELIVERED].packets,
-		.from_others =
-			reason[DP_R_DELIVERED_HOST].packets + reason[DP_R_DELIVERED_BRIDGE].packets,
+		/* A packet that starts its flow after a search is delivered under another reason. */
+		.from_others = reason[DP_R_DELIVERED_HOST].packets +
+			       reason[DP_R_DELIVERED_BRIDGE].packets +
+			       reason[DP_R_ADOPTED].packets + reason[DP_R_HOP_LIMITED].packets,
 		.passed_on = reason[DP_R_PASSED_ON].packets + reason[DP_R_POINTED].packets};
 	a->flows->traffic.exits = now;
 	return (struct traffic_exits){since(now.from_here, before.from_here),

@@ -5,9 +5,30 @@
 #include "edge/agent/flows/internal.h"
 #include "edge/agent/flows/traffic.h"
 #include "edge/agent/regions/regions.h"
+#include "edge/maps/stats.h"
 #include "tests/unit/agent/far_region.h"
 
 static struct far nyc;
+
+/* Each of these packets was passed on to a former owner, came back, and started its flow here. */
+static uint64_t searched_packets;
+
+int __wrap_stats_reasons(const struct dp_fds *fds, struct stats_reason *ret_reason);
+int __wrap_stats_reasons(const struct dp_fds *fds, struct stats_reason *ret_reason)
+{
+	(void)fds;
+	memset(ret_reason, 0, DP_REASON_COUNT * sizeof(*ret_reason));
+	ret_reason[DP_R_PASSED_ON].packets = ret_reason[DP_R_ADOPTED].packets = searched_packets;
+	return 0;
+}
+
+int __wrap_stats_backend(const struct dp_fds *fds, uint32_t idx, struct dp_stat *ret_stat);
+int __wrap_stats_backend(const struct dp_fds *fds, uint32_t idx, struct dp_stat *ret_stat)
+{
+	(void)fds;
+	*ret_stat = (struct dp_stat){.packets = idx ? searched_packets : 0};
+	return 0;
+}
 
 static void start(struct node *n)
 {
@@ -73,6 +94,27 @@ static void test_rates_when_reports_arrive_then_are_steady_sums_that_end(void **
 	agent_traffic_expire(current->agent);
 	assert_null(current->agent->flows->traffic.series);
 	assert_null(current->agent->flows->traffic.senders);
+	node_stop(*state);
+}
+
+static void test_count_when_flows_start_after_a_search_then_they_are_served(void **state)
+{
+	struct model_backend b = backend("dns", "10.80.0.1", 5353);
+	struct traffic_report served;
+	uint8_t buf[GOSSIP_DIRECT_MAX];
+	struct mp_reader r;
+
+	node_ready(*state);
+	add_dns();
+	add_backend(&b, 0, "");
+	agent_look(current->agent, &(struct agent_view){0});
+	for (searched_packets = 0; searched_packets <= 100; searched_packets += 100) {
+		agent_traffic_count(current->agent, true);
+		mp_reader_init(&r, buf, agent_traffic_fill(current->agent, buf, sizeof(buf)));
+	}
+	assert_int_equal(traffic_report_read(&r, &served), 0);
+	assert_int_equal(served.kind, TRAFFIC_SERVED);
+	assert_int_equal(served.packets, 100);
 	node_stop(*state);
 }
 
@@ -143,6 +185,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(test_rates_when_reports_arrive_then_are_steady_sums_that_end),
+		CASE(test_count_when_flows_start_after_a_search_then_they_are_served),
 		CASE(test_rates_when_a_report_is_wrong_then_it_leaves_nothing),
 		CASE(test_bypass_when_it_is_not_repeated_then_it_ends),
 		CASE(test_gap_when_a_node_is_silent_then_says_whether_that_means_zero),
