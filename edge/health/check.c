@@ -43,6 +43,7 @@ struct check {
 	bool is_last_look; /* its time is over: once more */
 	uint64_t fast_until_ns;
 	bool is_signalled;	     /* no result since check_signal() */
+	bool owes_text;		     /* no callback since check_ask_for_text() */
 	uint64_t no_result_since_ns; /* 0: the last probe had a result */
 	uint32_t random;
 	struct check_look look;
@@ -194,8 +195,9 @@ static void result(struct check *c, enum check_verdict verdict)
 		is_changed = note_warning(c, verdict);
 	}
 	schedule(c);
-	if (!is_changed)
+	if (!is_changed && !(c->owes_text && seen == c->state))
 		return;
+	c->owes_text = false;
 	r.state = c->state;
 	r.is_warning = c->is_warning;
 	if (c->look.last == CHECK_NO_RESULT)
@@ -464,6 +466,11 @@ void check_signal(struct check *c, bool is_out)
 		c->fast_until_ns = uv_hrtime() + CHECK_SIGNAL_MS * 1000000ull;
 	}
 	uv_timer_start(&c->timer, on_timer, 0, 0);
+}
+
+void check_ask_for_text(struct check *c)
+{
+	c->owes_text = true;
 }
 
 void check_kick(struct check *c)

@@ -74,6 +74,8 @@ struct check_of {
 int check_start(struct check_pool *pool, const struct check_of *of, const struct model_check *spec,
 		check_cb cb, void *arg, struct check **ret_check);
 void check_stop(struct check *c);
+/* Also call back for the next result that confirms the state, so that the caller gets its text. */
+void check_ask_for_text(struct check *c);
 /* Run the next one now. */
 void check_kick(struct check *c);
 /* Something else than a check says that the backend is gone: a probe begins now, in place of one under way, and its result

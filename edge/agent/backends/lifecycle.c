@@ -132,6 +132,8 @@ void agent_own_change(struct own_backend *o, const struct model_backend *b)
 	agent_check_stop(o);
 	o->is_process_gone &= !is_other_watch;
 	agent_check_start(o);
+	if (o->check) /* the published text is that of the former check */
+		check_ask_for_text(o->check);
 	agent_health_update(o, uv_hrtime());
 }
 

@@ -48,6 +48,10 @@ lab_ctl fra-2 backend set "web/$ADDR:8004" --check none >/dev/null
 ok 'a backend can take and decline the default' soon checks 'tcp:rise=1 passing, tcp:rise=1 passing, tcp passing, none passing'
 lab_ctl fra-1 service set web check=off >/dev/null
 ok 'the default can be removed' soon checks 'none passing, none passing, tcp passing, none passing'
+result_is() { like "$(lab_ctl fra-1 backend show "fra-2/web/$ADDR:8003")" "$1"; } # PATTERN
+soon result_is '*connected in*'
+lab_ctl fra-2 backend set "web/$ADDR:8003" --check http >/dev/null
+ok 'a new check replaces the result of the old one, although both pass' soon eval '! result_is "*connected in*" && result_is "*passing*200*"'
 ok 'the service answers' soon web client $VIP:80 /
 
 ok 'a default cannot run a program' like "$(run lab_ctl fra-1 service set web --check exec:run=true)" '*a service cannot run a program*exit 2'
