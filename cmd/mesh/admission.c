@@ -163,8 +163,9 @@ static enum mesh_refusal conflict_with_node(const struct admission_node *n,
 	/* A machine keeps its node.key when it leaves, and may come back under its name. */
 	if (has_same_id)
 		return n->state == GOSSIP_ALIVE ? MESH_ID_RUNNING : MESH_ADMITTED;
+	/* A returning node has lost its name to a successor, which keeps it until it is forgotten. */
 	if (q->name[0] && !strcmp(n->name, q->name) &&
-	    !(is_down && (q->is_replacing || n->is_ephemeral)))
+	    (is_returning(q) || !(is_down && (q->is_replacing || n->is_ephemeral))))
 		return is_down ? MESH_NAME_OF_DOWN_NODE : MESH_NAME_TAKEN;
 	/* Machines behind different NATs may detect the same private address, and that works. */
 	if (q->is_endpoint_explicit && !is_down && has_endpoint(q, &n->endpoint, n->endpoint_port))

@@ -374,6 +374,17 @@ static void test_name_when_an_ephemeral_node_has_vanished_then_free(void **state
 			 MESH_ADMITTED);
 }
 
+static void test_return_when_the_successor_is_down_then_refused(void **state)
+{
+	struct mesh_question q = {
+		.wg_pub = {20}, .id = {{9}}, .name = "vanished", .former_addr = ADDR(77)};
+
+	(void)state;
+	assert_int_equal(request(0, q), MESH_NAME_OF_DOWN_NODE);
+	q.id.b[0] = 5; /* the successor itself */
+	assert_int_equal(request(0, q), MESH_ADMITTED);
+}
+
 static void test_replace_when_the_node_runs_then_refused(void **state)
 {
 	struct mesh_question q = {.wg_pub = {20}, .name = "up", .is_replacing = true};
@@ -430,6 +441,7 @@ int main(void)
 		T(test_token_when_for_a_fleet_then_all_inviters_are_read_and_summed),
 		T(test_return_when_asked_then_only_the_own_address_in_the_mesh),
 		T(test_name_when_an_ephemeral_node_has_vanished_then_free),
+		T(test_return_when_the_successor_is_down_then_refused),
 		T(test_replace_when_the_node_runs_then_refused),
 		T(test_token_when_reverse_then_its_endpoint_survives_a_restart),
 		T(test_endpoint_when_mistyped_then_not_taken_for_a_name),
