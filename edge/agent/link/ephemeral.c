@@ -152,13 +152,24 @@ static bool drop_orphan(struct agent *a)
 	return false;
 }
 
+static bool has_permanent_member(const struct route_view *v)
+{
+	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++)
+		if (!n->node.ephemeral_s && !n->is_summary && !n->is_removed)
+			return true;
+	return false;
+}
+
+/* With summaries, a node of another region cannot bring this node back into its own region. */
 static bool reaches_permanent_node(const struct agent *a)
 {
 	const struct route_view *v = &a->world->view;
+	bool needs_member = has_permanent_member(v);
 	struct gossip_member m;
 
 	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++)
 		if (!n->node.ephemeral_s && route_node_is_reached(n) &&
+		    !(needs_member && n->is_summary) &&
 		    (!gossip_core_member_get(a->core, &n->id, &m) || m.heard_ms || m.data_heard_ms))
 			return true;
 	return false;

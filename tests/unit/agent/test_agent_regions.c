@@ -61,6 +61,36 @@ static void test_summary_when_it_comes_then_its_ways_are_routes_until_the_next_o
 	node_stop(*state);
 }
 
+static void test_return_when_only_another_region_is_reached_then_it_is_requested(void **state)
+{
+	struct model_node record = {.name = "n2", .region = "r1", .mesh_addr = v4("10.80.0.2")};
+	struct far f = far_region(1);
+	uint8_t value[RECORD_VALUE_MAX];
+	struct node_id unheard;
+	struct agent *a;
+
+	node_ready(*state);
+	a = current->agent;
+	a->cfg.self.ephemeral_s = 120;
+	add_dns();
+	tell("nyc", &f, 1);
+	assert_int_equal(agent_world_renew(a), 0);
+	for (size_t i = 0; i < a->world->view.node_count; i++)
+		if (!node_id_cmp(&a->world->node[i].id, &a->self))
+			a->world->node[i].node.ephemeral_s = 120;
+	agent_ephemeral_tick(a);
+	assert_int_equal(a->link->ephemeral.return_ms, 0); /* its region has no permanent node */
+	unheard = add_member(2, "r1");
+	hear(&unheard, MODEL_KIND_NODE, "node", value,
+	     model_node_encode(&record, value, sizeof(value)));
+	assert_int_equal(agent_world_renew(a), 0);
+	for (size_t i = 0; i < a->world->view.node_count; i++)
+		a->world->node[i].is_cut = !a->world->node[i].is_summary;
+	agent_ephemeral_tick(a);
+	assert_int_not_equal(a->link->ephemeral.return_ms, 0);
+	node_stop(*state);
+}
+
 static size_t count_metric_changes(void)
 {
 	size_t count = 0;
@@ -526,6 +556,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(test_summary_when_it_comes_then_its_ways_are_routes_until_the_next_one),
+		CASE(test_return_when_only_another_region_is_reached_then_it_is_requested),
 		CASE(test_prefix_when_its_only_backend_flaps_then_its_route_is_damped),
 		CASE(test_prefix_when_two_contain_a_vip_then_bgp_is_asked_for_the_longer),
 		CASE(test_region_when_nodes_or_all_of_it_fall_then_words_first_and_routes_follow),
