@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include <errno.h>
 #include <stdio.h>
 
 #include "cmd/edgectl/edgectl.h"
@@ -45,6 +46,16 @@ static int check(struct ectl_line *l, struct err *e)
 	return ctl_args_filter(&l->args, &f, e);
 }
 
+static int check_add(struct ectl_line *l, struct err *e)
+{
+	struct model_filter f;
+	int rc = ctl_args_filter(&l->args, &f, e);
+
+	if (!rc && l->args.if_needed && model_filter_is_lease(&f))
+		return err_set(e, -EINVAL, "--if-needed cannot be used with --for or --owner");
+	return rc;
+}
+
 const struct ectl_command ectl_filter_commands[] = {
 	{.noun = "filter",
 	 .verb = "add",
@@ -65,7 +76,7 @@ const struct ectl_command ectl_filter_commands[] = {
 		     ECTL_PARAM(owner)},
 		    ECTL_IF_NEEDED,
 		    ECTL_CHANGE_OPTIONS},
-	 .check = check,
+	 .check = check_add,
 	 .run = ectl_take_out,
 	 .show = ectl_show_text},
 	{.noun = "filter",

@@ -22,6 +22,7 @@
 #include "gossip/os/file.h"
 
 #define CONF_BYTES (8192 + MESH_APPENDED_BYTES)
+#define CHECK_S 30 /* for `edged --check`; a machine is busy at its first boot */
 #define NAME_RULE "1 to 31 lower-case letters, digits and hyphens, with no hyphen at either end"
 
 enum { WIREGUARD_KEY, CLUSTER_KEY, NEW_CONF, FILE_COUNT };
@@ -388,11 +389,27 @@ static int memory_file(const char *text, char ret_path[32])
 	return -1;
 }
 
+static int run_check(const char *conf_path, struct err *e)
+{
+	const char *const check[] = {"edged", "--check", "-c", conf_path, NULL};
+	struct err why;
+	int rc = run_program_within(CHECK_S, check, NULL, NULL, 0, &why);
+
+	if (rc == -EIO)
+		return err_set(
+			e, -EINVAL,
+			"edged would not start, so nothing was written: correct the error above");
+	if (rc)
+		return err_set(e, rc,
+			       "cannot check the configuration, so nothing was written: %.120s",
+			       why.text);
+	return 0;
+}
+
 /* edged reads the configuration and services.d, with a placeholder for the cluster key. */
 static int try_conf(const struct mesh_setup *s, struct err *e)
 {
 	char key[2 * MESH_KEY_BYTES + 1] = "", conf[CONF_BYTES], key_path[32], conf_path[32];
-	const char *const check[] = {"edged", "--check", "-c", conf_path, NULL};
 	int key_fd, conf_fd = -1, rc;
 
 	memset(key, '1', sizeof(key) - 1);
@@ -403,10 +420,8 @@ static int try_conf(const struct mesh_setup *s, struct err *e)
 	conf_fd = memory_file(conf, conf_path);
 	if (key_fd < 0 || conf_fd < 0)
 		rc = err_set(e, -ENOMEM, "cannot check the configuration: out of memory or files");
-	else if (run_program(check, NULL, NULL, 0, e))
-		rc = err_set(
-			e, -EINVAL,
-			"edged would not start, so nothing was written: correct the error above");
+	else
+		rc = run_check(conf_path, e);
 out:
 	if (key_fd >= 0)
 		close(key_fd);
@@ -420,11 +435,12 @@ int mesh_lock_setup(struct err *e)
 {
 	int fd = open("/etc", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
-	if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) && errno == EWOULDBLOCK)
-		return err_set(e, -EBUSY,
-			       "another 'edgectl mesh init' or 'edgectl mesh join' is running: "
-			       "wait for it");
-	return 0;
+	if (fd < 0 || !flock(fd, LOCK_EX | LOCK_NB) || errno != EWOULDBLOCK)
+		return 0;
+	close(fd);
+	return err_set(e, -EBUSY,
+		       "another 'edgectl mesh init', 'mesh join' or 'mesh return' is running: "
+		       "wait for it");
 }
 
 int mesh_setup_begin(const struct mesh_node_options *o, const struct mesh_token *token,

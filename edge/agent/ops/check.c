@@ -128,17 +128,30 @@ int agent_changes_check(struct agent_changes *c)
 	return c->fault.code;
 }
 
+/* The order of a service's VIPs, ports and edges has no meaning. */
+static bool is_only_reordered(const struct agent_change_one *one, const char *field)
+{
+	struct model_declared mixed = *one->was;
+
+	return one->kind == MODEL_KIND_SERVICE && model_field_copy(&mixed, one->is, field) &&
+	       model_declared_same(&mixed, one->was);
+}
+
 static void refuse_replacement(struct agent_changes *c, const struct agent_change_one *one)
 {
 	char name[MODEL_DECLARED_NAME_MAX];
 	struct model_diff d;
 
 	model_diff_begin(&d, one->was, one->is);
-	if (model_diff_next(&d))
+	while (model_diff_next(&d)) {
+		if (is_only_reordered(one, d.name))
+			continue;
 		agent_changes_fault(c, one->want, -EEXIST,
 				    "%s already exists, but its %s is %.60s instead of %.60s",
 				    model_declared_name(one->was, name), d.name,
 				    history_value_text(d.was), history_value_text(d.is));
+		return;
+	}
 }
 
 /* `apply` shows its warnings before it asks, and a file may describe regions that have not joined yet. A command is refused instead. */

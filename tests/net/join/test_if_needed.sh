@@ -26,7 +26,7 @@ ok '... and creates no token' is "$(on one edgectl --json mesh tokens | jq '.tok
 ok 'the order of a list does not matter' is \
 	"$(changed one mesh init --region ams --public eth0 --vip-prefix 192.0.2.128/25 --vip-prefix 198.51.100.0/24)" false
 ok 'another region is refused' refuses "region is 'ams'*--region makes it 'fra'" one mesh init --region fra --if-needed
-ok 'a missing option is refused' refuses "public is 'eth0'" one mesh init --region ams --if-needed
+ok 'a missing option is refused' refuses "public is 'eth0'*--public was not given" one mesh init --region ams --if-needed
 ok 'without the option, a repeated init still fails' refuses 'set up already' one "${first[@]}"
 
 ok 'a join without a start changes the machine once' changes_once two mesh join "$token" --region fra --no-start
@@ -46,6 +46,9 @@ ok '... and with other options changes once' changes_once two "${again[@]}" --re
 ok '... to those options' like "$(conf_of two)" '*region = lon*endpoint = none*listen = off*'
 ok '... and back' changes_once two "${again[@]}" --region fra --endpoint 198.18.0.10
 ok 'a bad setting is refused' refuses "listen: got 'never'" two "${again[@]}" --region lon --append /mnt/bad.conf
+mkdir "$LAB_DIR/two/bin" && install /dev/null "$LAB_DIR/two/bin/edged"
+ok 'an edged that cannot be run is named' like "$(on two sh -c 'PATH=/mnt/bin:$PATH edgectl "$@"' sh "${again[@]}" --region lon 2>&1)" \
+	'*nothing was written: cannot run edged*'
 ok 'a missing file is refused' refuses 'cannot read /mnt/none' two "${again[@]}" --region lon --append /mnt/none
 ok 'a missing uplink is refused' refuses "'eth9' is not" two "${again[@]}" --region lon --uplink eth9
 ok 'another mesh is refused' refuses 'another mesh' two mesh join "$foreign" --region lon --reconfigure --no-start
@@ -54,7 +57,7 @@ ok 'the first node keeps its configuration too' is "$(changed one "${first[@]}" 
 ok 'doctor --ready passes on a running node' on two edgectl doctor --ready
 ok '... and fails without edged' refuses bad two --socket /run/none doctor --ready
 
-dns=(service add dns --vip 198.51.100.53 --port udp/53)
+dns=(service add dns --vip 198.51.100.53 --port udp/53 --port tcp/53)
 backend=(backend add dns 198.18.0.10:5353 --weight 20 --check tcp)
 ok 'service add changes once' changes_once two "${dns[@]}"
 ok 'backend add changes once' changes_once two "${backend[@]}"
@@ -63,6 +66,8 @@ ok 'publish changes once' changes_once two publish web tcp/80 --vip 198.51.100.8
 ok 'the history has one entry for each' soon eval 'is "$(entries)" 4'
 before=$(on two edgectl export)
 ok 'a service with another policy is refused' refuses 'its pps is (default) instead of 10' two "${dns[@]}" --policy pps=10 --if-needed
+ok '... and the order of its ports is not blamed' refuses 'its pps is' two service add dns --vip 198.51.100.53 --port tcp/53 --port udp/53 \
+	--policy pps=10 --if-needed
 ok 'a backend with another weight is refused' refuses 'its weight is 20 instead of 30' two "${backend[@]/20/30}" --if-needed
 ok 'the opposite filter is refused' refuses 'already exists' two filter add allow 203.0.113.128/25 --service dns --if-needed
 ok 'publish adds no port' refuses 'already exists' two publish web tcp/81 --vip 198.51.100.80 --allow-closed --if-needed

@@ -97,6 +97,8 @@ static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 		{"filter flush caf\xc3\xa9", "filter flush: owner: got 'caf\xc3\xa9', expected a "
 					     "name in printable ASCII without spaces"},
 		{"filter rm 192.0.2.1 --node a", "filter rm: --node needs --owner"},
+		{"filter add deny 192.0.2.1 --for 1h --if-needed",
+		 "--if-needed cannot be used with --for or --owner"},
 		{"filter add deny", "the argument PREFIX is missing"},
 		{"filter add 192.0.2.0/24 deny",
 		 "filter add: action: got '192.0.2.0/24', expected deny or allow"},
