@@ -207,12 +207,15 @@ int ctl_mesh_revoke(const struct ctl_look *l, const struct ctl_args *a, struct c
 		    struct err *e)
 {
 	struct invite_look t;
-	char text[200];
+	char text[300];
 	int len;
 
 	if (no_invites(l, e) || invites_rm(l->cfg->invites, a->name, &t, e))
 		return e->code;
-	len = snprintf(text, sizeof(text), "token %s is revoked", t.id);
+	len = snprintf(text, sizeof(text), "token %s is revoked%s", t.id,
+		       t.inviters ? "; ephemeral nodes that hold it need a new token to return "
+				    "after an outage"
+				  : "");
 	if (t.live_inviters < t.inviters)
 		snprintf(
 			text + len, sizeof(text) - (size_t)len,

@@ -194,7 +194,7 @@ static void show_tokens(const msgpack_object *r)
 	 NODE(mtu), .max = MESH_MTU_MAX},                                                          \
 	{"if-needed", NULL, "succeed if this machine already has these settings, and fail if it has others", \
 	 NODE(is_if_needed)},                                                                      \
-	{"reconfigure", NULL, "like --if-needed, but rewrite edge.conf if it has other settings",  \
+	{"reconfigure", NULL, "with --no-start: like --if-needed, but rewrite edge.conf if it has other settings", \
 	 NODE(is_reconfigure)},                                                                    \
 	{"append", "FILE", "add the sections in this file to edge.conf", NODE(append)},            \
 	{"no-start", NULL, "write /etc/edge, but do not start the daemons", NODE(is_no_start)}
@@ -284,7 +284,9 @@ const struct ectl_command ectl_mesh_commands[] = {
 	{.noun = "mesh",
 	 .verb = "return",
 	 .help = "Ask the mesh to take this ephemeral node back after it was forgotten.",
-	 .details = "edgefwd runs this command by itself while the node is cut off. Requires root.",
+	 .details = "edgefwd runs this command by itself while the node is cut off. It exits with "
+		    "1 if the mesh refuses the node, and with 3 if it cannot ask the mesh. "
+		    "Requires root.",
 	 .example = "edgectl mesh return",
 	 .run = mesh_return,
 	 .is_local = true},

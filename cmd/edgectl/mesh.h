@@ -55,6 +55,8 @@ int mesh_join(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit
 	      struct err *e);
 
 /* ---- mesh_return.c */
+/* Returns 0, CTL_REFUSED if the mesh refuses this node, or a negative errno if it cannot be asked. */
+int mesh_ask_to_return(struct err *e);
 int mesh_return(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit *ret_exit,
 		struct err *e);
 
@@ -95,6 +97,7 @@ struct mesh_setup { /* of a node that is to be */
 	size_t inviter_count;
 	char appended[MESH_APPENDED_BYTES]; /* the text of --append */
 	bool is_returning;		    /* the node runs, and `addr` is its address */
+	bool is_refused; /* after mesh_ask(): a node has responded with a refusal */
 };
 /* Collects the node's settings and runs all local checks; it writes nothing. token is NULL for the first node. The address and
  * the cluster key are final only for the first node. */

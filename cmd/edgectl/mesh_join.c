@@ -428,6 +428,27 @@ static int explain(const struct mesh_setup *s, const struct mesh_answer *a, stru
 		(unsigned int)a->refusal);
 }
 
+static bool is_name_refused(const struct mesh_answer *a)
+{
+	return a->refusal == MESH_NAME_TAKEN || a->refusal == MESH_NAME_OF_DOWN_NODE ||
+	       a->refusal == MESH_NAME_JOINING;
+}
+
+/* A node that returns is set up, so the options of `mesh join` do not help it. */
+static int explain_return(const struct mesh_setup *s, const struct mesh_answer *a, struct err *e)
+{
+	if (is_name_refused(a))
+		return err_set(e, -EEXIST,
+			       "another machine has taken the name %s: to keep both, change name "
+			       "in " MESH_CONF " and restart edged",
+			       s->name);
+	if (a->refusal == MESH_KEY_UNFIT)
+		return err_set(e, -EEXIST,
+			       "another machine has this node's WireGuard key or mesh address: run "
+			       "'edgectl mesh leave --yes', and join again");
+	return explain(s, a, e);
+}
+
 int mesh_ask(struct mesh_setup *s, struct err *e)
 {
 	struct mesh_question q = {.endpoint = s->endpoint,
@@ -448,8 +469,9 @@ int mesh_ask(struct mesh_setup *s, struct err *e)
 	rc = read_own_id(&q.id, e);
 	if (!rc)
 		rc = exchange(s, &q, &a, e);
+	s->is_refused = !rc && a.refusal;
 	if (!rc)
-		rc = explain(s, &a, e);
+		rc = s->is_returning ? explain_return(s, &a, e) : explain(s, &a, e);
 	if (!rc) {
 		s->addr = a.addr;
 		s->has_summaries = a.has_summaries;

@@ -145,6 +145,9 @@ int mesh_leave(const struct ectl_line *l, struct ctl_client *none, enum ectl_exi
 			 "this copy has given up the original's keys and can join as a new node; "
 			 "its old state is in %s",
 			 aside);
+	else if (conf.ephemeral_s)
+		mesh_say(l, "this machine has left the mesh, which will forget it%s%s",
+			 aside[0] ? "; its old state is in " : "", aside);
 	else
 		mesh_say(l,
 			 "this machine has left the mesh%s%s. Unless it will return, run 'edgectl "

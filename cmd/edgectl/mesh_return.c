@@ -10,6 +10,8 @@
 #include "edge/os/udp_connect.h"
 #include "gossip/os/file.h"
 
+#define LOCK_S 90 /* longer than an attempt */
+
 static int read_token(struct mesh_token *ret_token, struct err *e)
 {
 	char text[MESH_TOKEN_TEXT];
@@ -50,24 +52,46 @@ static int complete_endpoint(struct mesh_setup *s, struct err *e)
 	return 0;
 }
 
-int mesh_return(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit *ret_exit,
-		struct err *e)
+/* An attempt that edgefwd has started may be running. */
+static int wait_for_lock(struct err *e)
+{
+	for (int i = 0; i < LOCK_S * 5; i++) {
+		if (!mesh_lock_setup(NULL))
+			return 0;
+		usleep(200000);
+	}
+	return mesh_lock_setup(e);
+}
+
+int mesh_ask_to_return(struct err *e)
 {
 	struct mesh_token t;
 	struct mesh_setup s = {.options = &s.completed, .token = &t, .is_returning = true};
-	int rc;
+	int rc = 0;
+
+	if (geteuid() != 0)
+		return err_set(e, -EPERM,
+			       "only root can read the token: run the command with sudo");
+	if (describe_node(&s, e) || wait_for_lock(e))
+		return e->code;
+	mesh_hold_signals(NULL); /* a signal must not leave the tunnel behind */
+	if (read_token(&t, e) || mesh_list_inviters(&s, e) || complete_endpoint(&s, e) ||
+	    mesh_ask(&s, e))
+		rc = s.is_refused ? CTL_REFUSED : e->code;
+	explicit_bzero(&s, sizeof(s));
+	explicit_bzero(&t, sizeof(t));
+	return rc;
+}
+
+/* edgefwd tells a refusal from other failures by the exit status. */
+int mesh_return(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit *ret_exit,
+		struct err *e)
+{
+	int rc = mesh_ask_to_return(e);
 
 	(void)none;
 	(void)ret_exit;
-	mesh_hold_signals(NULL); /* a signal must not leave the tunnel behind */
-	if (geteuid() != 0)
-		rc = err_set(e, -EPERM, "only root can read the token: run the command with sudo");
-	else
-		rc = describe_node(&s, e) || read_token(&t, e) || mesh_lock_setup(e) ||
-		     mesh_list_inviters(&s, e) || complete_endpoint(&s, e) || mesh_ask(&s, e);
 	if (!rc)
 		mesh_say(l, "the mesh has admitted this node again");
-	explicit_bzero(&s, sizeof(s));
-	explicit_bzero(&t, sizeof(t));
-	return rc ? CTL_REFUSED : 0;
+	return rc;
 }

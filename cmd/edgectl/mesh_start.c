@@ -3,6 +3,7 @@
 #include "cmd/edgectl/mesh.h"
 
 #include <errno.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -206,6 +207,67 @@ static int check_mesh(const struct mesh_node_options *o, const struct mesh_token
 	return o->is_reconfigure ? mesh_setup_rewrite(o, t, &conf, e) : 0;
 }
 
+static bool is_locked_out(struct ctl_client *c, struct err *e)
+{
+	const msgpack_object *status;
+
+	if (ectl_brief_status(c, &status, e))
+		return false;
+	for (size_t i = 0; i < ectl_count(status, "problem_list"); i++) {
+		const char *id = ectl_str(ectl_at(status, "problem_list", i), "id");
+
+		if (!strcmp(id, "node_refused") || !strcmp(id, "return_failed"))
+			return true;
+	}
+	return false;
+}
+
+static bool hears_another_node(const msgpack_object *nodes)
+{
+	for (size_t i = 0; i < ectl_count(nodes, "nodes"); i++) {
+		const msgpack_object *n = ectl_at(nodes, "nodes", i);
+
+		if (!ectl_bool(n, "is_self") && !strcmp(ectl_str(n, "state"), "alive") &&
+		    ectl_has(n, "heard_ms"))
+			return true;
+	}
+	return false;
+}
+
+/* A token's id is the start of its public key. */
+static bool is_revoked(struct ctl_client *c, const struct mesh_token *t, struct err *e)
+{
+	char key[2 * MESH_KEY_BYTES + 1];
+	const msgpack_object *result;
+	uint8_t pub[MESH_KEY_BYTES];
+
+	mesh_key_pub(t->secret, pub);
+	sodium_bin2hex(key, sizeof(key), pub, sizeof(pub));
+	if (ectl_call(c, "mesh.tokens", &(struct ctl_args){0}, &result, e))
+		return false;
+	for (size_t i = 0; i < ectl_count(result, "tokens"); i++) {
+		const char *id = ectl_str(ectl_at(result, "tokens", i), "id");
+
+		if (!strncmp(key, id, strlen(id)))
+			return false;
+	}
+	return true;
+}
+
+/* An old run of a provisioning tool must not replace a good token. c is NULL if the node's list of tokens may be outdated.
+ * Returns as mesh_keep_token() does. */
+static int renew_token(struct ctl_client *c, const struct mesh_token *t, struct err *e)
+{
+	bool has_expired = t->expires_s <= (uint64_t)time(NULL);
+
+	if (!has_expired && !(c && is_revoked(c, t, e)))
+		return mesh_keep_token(t, e);
+	ectl_error_line("edgectl: warning: the token %s, so this node does not store it for its "
+			"return",
+			has_expired ? "has expired" : "is revoked");
+	return 0;
+}
+
 /* An earlier run may have been interrupted, so this starts the daemons if necessary. *ret_client is NULL if nothing is left to do. */
 static int resume(const struct ectl_line *l, const struct mesh_token *t,
 		  struct ctl_client **ret_client, struct err *e)
@@ -217,20 +279,28 @@ static int resume(const struct ectl_line *l, const struct mesh_token *t,
 			  !ectl_call(c, "node.list", &(struct ctl_args){0}, &nodes, e);
 	bool is_met = !t || (is_running && ectl_count(nodes, "nodes") > 1 && !o->replace);
 	int rc = check_mesh(o, t, nodes, e);
-	bool is_rewritten = rc > 0;
+	bool is_rewritten = rc > 0, is_current = is_running && hears_another_node(nodes), is_out;
 
 	for (size_t i = 0; is_running && i < ectl_count(nodes, "nodes"); i++)
 		is_met &= !ectl_bool(ectl_at(nodes, "nodes", i), "is_self") ||
 			  !ectl_bool(ectl_at(nodes, "nodes", i), "is_removed") || !t;
+	is_out = rc >= 0 && is_running && is_locked_out(c, e);
+	if (rc >= 0 && t && o->ephemeral_s && t->is_fleet)
+		rc = renew_token(is_current && !is_out ? c : NULL, t, e);
 	ctl_disconnect(c);
 	*ret_client = NULL;
-	if (rc >= 0 && t && o->ephemeral_s && t->is_fleet && t->expires_s > (uint64_t)time(NULL))
-		rc = mesh_keep_token(t, e);
 	if (rc < 0)
 		return CTL_REFUSED;
 	if (is_rewritten) {
 		ectl_effect = ECTL_CHANGED;
 		mesh_say(l, "rewrote " MESH_CONF "; the daemons read it at their next start");
+		return 0;
+	}
+	if (is_out && !o->is_no_start) {
+		if (mesh_ask_to_return(e))
+			return CTL_REFUSED;
+		ectl_effect = ECTL_CHANGED;
+		mesh_say(l, "the mesh has admitted this node again");
 		return 0;
 	}
 	ectl_effect = !rc && (is_running || o->is_no_start) ? ECTL_UNCHANGED : ECTL_CHANGED;
@@ -298,8 +368,9 @@ static int set_up_with(const struct ectl_line *l, const struct mesh_token *t,
 
 	if (!rc && o->ephemeral_s && !t->is_fleet)
 		ectl_error_line(
-			"edgectl: warning: after a long outage, this node can return only while "
-			"its token is valid; 'edgectl mesh invite --fleet' creates one that lasts");
+			"edgectl: warning: after a long outage, this node cannot return once its "
+			"token has expired or is used up, perhaps by this join; use a token from "
+			"'edgectl mesh invite --fleet'");
 	if (!rc) {
 		if (!s.is_behind_nat)
 			port_test_warn_wireguard(&s.endpoint, s.endpoint_port);

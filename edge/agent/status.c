@@ -5,11 +5,13 @@
 
 #include "edge/agent/shell.h"
 #include "edge/base/log.h"
+#include "edge/model/fleet_token.h"
 #include "edge/model/share.h"
 #include "gossip/core/connectivity/reach_text.h"
 
 #define STORE_SLOW_MS 2000    /* for one batch, which takes some 10 */
 #define REACH_EVERY_MS 2000   /* findings are looked for again after so long */
+#define TOKENS_EVERY_MS 10000 /* the search for fleet tokens reads all records */
 #define RESCUE_SHOWN_MS 10000 /* it is mended; log and events keep it */
 #define RECALL_MS 5000	      /* usually they are there by then */
 #define BEAT_SILENT_S 5 /* edgefwd beats every second; a busy host is not yet a stuck daemon */
@@ -84,6 +86,29 @@ static void add_backend_problems(struct agent *a, struct problem_list *l)
 	}
 }
 
+static bool is_of_return(const struct problem_entry *e)
+{
+	return e->id == PROBLEM_NODE_REFUSED || e->id == PROBLEM_RETURN_FAILED;
+}
+
+/* The failure of this ephemeral node's last attempt to return, or NULL. edgefwd does not know when the node is back. */
+static const struct problem_entry *return_problem(const struct agent *a)
+{
+	const struct problem_list *told = &a->link->fwd_problems;
+
+	for (size_t i = 0; a->link->ephemeral.return_ms && i < told->count; i++)
+		if (is_of_return(&told->entry[i]))
+			return &told->entry[i];
+	return NULL;
+}
+
+static bool is_refused(const struct agent *a)
+{
+	const struct problem_entry *e = return_problem(a);
+
+	return e && e->id == PROBLEM_NODE_REFUSED;
+}
+
 /* Connected, but its loop stands still: nothing of what edgefwd keeps is kept. */
 static void add_forwarder_problem(struct agent *a, struct problem_list *l)
 {
@@ -94,7 +119,9 @@ static void add_forwarder_problem(struct agent *a, struct problem_list *l)
 			    a->link->fwd_text);
 		return;
 	}
-	problem_list_merge(l, &a->link->fwd_problems);
+	for (size_t i = 0; i < a->link->fwd_problems.count; i++)
+		if (!is_of_return(&a->link->fwd_problems.entry[i]))
+			problem_insert(l, &a->link->fwd_problems.entry[i]);
 	beat_s = a->maps->mapw ? mapw_edgefwd_beat(a->maps->mapw) : 0;
 	if (beat_s && now_s > beat_s + BEAT_SILENT_S)
 		problem_add(l, PROBLEM_FORWARDER_STUCK, NULL,
@@ -197,6 +224,55 @@ static void add_reach_problems(struct agent *a, struct problem_list *l)
 		problem_add(l, PROBLEM_NODE_REMOVED, NULL,
 			    "this node was removed from the mesh, so the other nodes ignore it");
 	problem_list_merge(l, &st->reach);
+}
+
+/* A summary omits nodes, so only the issuer's region can tell that a token has none. */
+static bool is_token_unusable(const struct route_view *v, const struct model_fleet_token *t)
+{
+	bool has_summary = false, has_issuer = false;
+
+	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
+		if (route_node_counts(n) && model_fleet_token_lists(t, n->node.wg_pub))
+			return false;
+		has_summary |= n->is_summary;
+		has_issuer |= !n->is_summary && !strcmp(n->node.name, t->issuer);
+	}
+	return has_issuer || !has_summary;
+}
+
+static void find_unusable_tokens(const struct agent *a, struct problem_list *l)
+{
+	struct model_fleet_token t;
+	size_t cursor = 0;
+	struct record r;
+
+	while (gossip_core_next_record(a->core, &cursor, &r)) {
+		char id[PROBLEM_NAME_MAX];
+
+		if (r.kind != MODEL_KIND_FLEET_TOKEN ||
+		    model_fleet_token_decode(r.value, r.value_len, &t) ||
+		    t.expires_unix_s <= agent_unix_ms() / 1000 ||
+		    !is_token_unusable(&a->world->view, &t))
+			continue;
+		snprintf(id, sizeof(id), "%.*s", (int)r.key_len, r.key);
+		problem_add(l, PROBLEM_TOKEN_UNUSABLE, PROBLEM_OF(.item = id),
+			    "fleet token %s admits no machine: its nodes are gone, or have changed "
+			    "their keys",
+			    id);
+	}
+}
+
+static void add_token_problems(struct agent *a, struct problem_list *l)
+{
+	struct agent_status *st = &a->shell->status;
+	uint64_t pause_ms = st->tokens.count ? REACH_EVERY_MS : TOKENS_EVERY_MS;
+
+	if (agent_now_ms(a) >= (st->tokens_ms ?: a->opened_ms) + pause_ms) {
+		st->tokens_ms = agent_now_ms(a);
+		problem_list_clear(&st->tokens);
+		find_unusable_tokens(a, &st->tokens);
+	}
+	problem_list_merge(l, &st->tokens);
 }
 
 /* A dead node is a problem of its own. */
@@ -303,7 +379,7 @@ static void add_own_problems(struct agent *a, struct problem_list *l)
 			    a->maps->is_map_part ? " in full" : "", a->maps->map_text);
 	if (a->cfg.fwd_socket)
 		add_forwarder_problem(a, l);
-	if (a->view->contact == ROUTE_ALONE)
+	if (a->view->contact == ROUTE_ALONE && !is_refused(a))
 		problem_add(l, PROBLEM_NODE_ISOLATED, NULL, "no other node answers this one");
 	if (a->view->is_stale && a->cfg.self.is_edge)
 		problem_add(l, PROBLEM_EDGE_STALE, NULL,
@@ -348,6 +424,7 @@ static void add_unpublished_problems(struct agent *a, struct problem_list *l)
 	agent_conflict_problems(a, l);
 	add_seed_problems(a, l);
 	add_reach_problems(a, l);
+	add_token_problems(a, l);
 }
 
 /* What is missing in the first second gets no event. */
@@ -379,9 +456,16 @@ static void update_problems(struct agent *a)
 	agent_validate(a, AGENT_ROUTE_PROBLEMS | AGENT_FILTER_PROBLEMS);
 	problem_list_clear(&st->own);
 	add_own_problems(a, &st->own);
+	if (return_problem(a))
+		problem_insert(&local, return_problem(a));
 	problem_list_merge(&local, &st->own);
-	add_unpublished_problems(a, &local);
-	problems_of_mesh(&facts, &st->of_view, &local, &st->all);
+	if (is_refused(a)) { /* The other nodes only seem dead, and the view of them is outdated. */
+		problem_list_clear(&st->all);
+		problem_list_merge(&st->all, &local);
+	} else {
+		add_unpublished_problems(a, &local);
+		problems_of_mesh(&facts, &st->of_view, &local, &st->all);
+	}
 	problem_list_clear(&local);
 	if (has_started(a))
 		problems_announce(a, &st->open, &st->all);
@@ -500,6 +584,7 @@ void agent_status_free(struct agent *a)
 {
 	problem_list_clear(&a->shell->status.own);
 	problem_list_clear(&a->shell->status.reach);
+	problem_list_clear(&a->shell->status.tokens);
 	problem_list_clear(&a->shell->status.all);
 	problems_of_view_clear(&a->shell->status.of_view);
 	problem_list_clear(&a->link->fwd_problems);

@@ -25,6 +25,15 @@ struct keeper_bgp {
 	struct bgp_query query;
 };
 
+/* The attempts of an ephemeral node to return to the mesh. */
+struct keeper_return {
+	pid_t pid;		/* 0 = none is running */
+	int output_fd;		/* of the running attempt */
+	uint64_t asked_ms;	/* when edged last asked for an attempt */
+	bool is_refused;	/* the mesh has responded to the last one */
+	char why[FWD_DATA_MAX]; /* the last one has failed; "" = it has not */
+};
+
 /* The event loop, and the memory of the folders' structs. */
 struct keeper_loop {
 	struct keeper keeper;
@@ -34,9 +43,10 @@ struct keeper_loop {
 	struct keeper_paths paths;
 	struct keeper_growth grow;
 	struct keeper_bgp bgp;
-	pid_t return_pid, doctor_pid; /* of commands.c; 0 = not running */
-	uint32_t filled_ticks;	      /* beside another ABI: our maps are ready since so many */
-	bool is_switch_stuck;	      /* said so */
+	struct keeper_return returning;
+	pid_t doctor_pid;      /* of commands.c; 0 = not running */
+	uint32_t filled_ticks; /* beside another ABI: our maps are ready since so many */
+	bool is_switch_stuck;  /* said so */
 	uint32_t gone_ticks;
 	bool is_vip_route_gone;
 	uint64_t repaired_ms; /* when announce routes were last restored without waiting */

@@ -71,8 +71,19 @@ static void add_own_address(const struct keeper *k, const struct nl_addr *a, str
 			ip_text(&a->addr, text));
 }
 
+static void add_return(const struct keeper_return *r, struct problem_list *l)
+{
+	if (r->why[0] && r->is_refused)
+		problem_add(l, PROBLEM_NODE_REFUSED, NULL,
+			    "the mesh refuses to take this node back: %s", r->why);
+	else if (r->why[0])
+		problem_add(l, PROBLEM_RETURN_FAILED, NULL,
+			    "this node cannot return to the mesh: %s", r->why);
+}
+
 static void add_problems(const struct keeper *k, struct problem_list *l)
 {
+	add_return(&k->loop->returning, l);
 	if (has_no_public(k))
 		problem_add(l, PROBLEM_NO_PUBLIC_INTERFACE, NULL,
 			    "no public interface is up with a carrier: no VIP is announced");

@@ -144,7 +144,7 @@
 	  "Make the application open fewer connections to one destination.") \
 	X(OUTBOUND_MAY_LEAK, "outbound_may_leak", WARNING, NONE, "", \
 	  "Outbound traffic may leave from the machine's own address.", \
-	  "Check `--unit`, `--cgroup` or `--cgroup-parent`. Use a kernel with BTF, and at most 1,000 outbound backends.") \
+	  "Check `--unit`, `--cgroup` or `--cgroup-parent`. Use at most 1,000 outbound backends.") \
 	X(CONTAINER_LABEL, "container_refused", WARNING, NONE, "", \
 	  "A labelled container is not a backend, for the reason that the text gives.", \
 	  "Correct the container or its labels. `man edgelabels` describes them.") \
@@ -241,6 +241,16 @@
 	X(NODE_REMOVED, "node_removed", CRITICAL, NONE, "this node was removed from the mesh", \
 	  "An operator removed this node with `edgectl node rm`.", \
 	  "Run `edgectl node restore {node}` on another node, or `edgectl mesh leave` on this one.") \
+	X(NODE_REFUSED, "node_refused", CRITICAL, NONE, "", \
+	  "The mesh has [forgotten this ephemeral node](../how-to/autoscaling.md#when-an-ephemeral-node-vanishes), and refuses its return. " \
+	  "The node then reports only its own problems.", \
+	  "If this machine is not needed, shut it down. Otherwise correct the cause in the message. The node keeps trying.") \
+	X(RETURN_FAILED, "return_failed", WARNING, NONE, "", \
+	  "This ephemeral node reaches no permanent node, and cannot ask the mesh to take it back.", \
+	  "Check the network and /etc/edge/join.token. `edgectl mesh return` tries again, and the node also does so by itself.") \
+	X(TOKEN_UNUSABLE, "fleet_token_unusable", WARNING, NONE, "", \
+	  "Every node of a [fleet token](../how-to/autoscaling.md#check-and-revoke-the-token) has left, was removed or has changed its key.", \
+	  "Run `edgectl mesh invite --fleet`, and give the new token to the launch template and the ephemeral nodes. Then run `edgectl mesh revoke {item}`.") \
 	X(IDENTITY_DUPLICATE, "identity_duplicate", WARNING, NONE, "two machines claim the id, name or number", \
 	  "Another node reports two machines with one identity.", \
 	  "Give one of the machines its own node key and name.") \

@@ -235,6 +235,8 @@ static const struct route_node *edge_of(const struct ip_addr *vip, const struct 
 	return NULL;
 }
 
+#define START_FIX "Start {node}, or bring another of these edges back into service."
+
 /* An edge that seems dead may only be cut off from this node, so its hop is unknown. */
 static void add_vips(const struct route_view *v, struct problem_list *p)
 {
@@ -257,14 +259,16 @@ static void add_vips(const struct route_view *v, struct problem_list *p)
 					    "every edge",
 					    ip_text(&s->vip[k], ip), s->name);
 			else if (!is_announcing(n))
-				problem_add(p, PROBLEM_VIP_NOT_ANNOUNCED,
-					    PROBLEM_OF(.service = s->name, .vip = s->vip[k],
-						       .node = n->node.name,
-						       .has_no_hop = n->state == GOSSIP_DEAD),
-					    "vip %s of service %s is not announced: every edge "
-					    "that has it "
-					    "in its vip_prefix is drained, dead or stopped",
-					    ip_text(&s->vip[k], ip), s->name);
+				problem_add(
+					p, PROBLEM_VIP_NOT_ANNOUNCED,
+					PROBLEM_OF(.service = s->name, .vip = s->vip[k],
+						   .node = n->node.name,
+						   .has_no_hop = n->state == GOSSIP_DEAD,
+						   .fix = n->is_edge_drained ? NULL : START_FIX),
+					"vip %s of service %s is not announced: every edge "
+					"that has it "
+					"in its vip_prefix is drained, dead or stopped",
+					ip_text(&s->vip[k], ip), s->name);
 		}
 	}
 	free(edge);

@@ -93,7 +93,7 @@ void agent_fwd_reply(const struct fwd_msg *request, const struct fwd_msg *reply,
 		return;
 	}
 	if (request->kind == FWD_RETURN)
-		return; /* edgefwd logs the result */
+		return; /* edgefwd reports a failure as a problem */
 	if (request->kind == FWD_GROW) {
 		grow_reply(a, request->verb, reply->status);
 		return;

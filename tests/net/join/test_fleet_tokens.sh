@@ -83,11 +83,34 @@ cut_off del
 ok 'it returns by itself, and serves' eventually 90 serves nat
 ok 'no problem remains after its return' soon no_problems edge spare nat
 
-on w2 systemctl start edged
+start_as() { on w2 sed -i "s/^name = .*/name = $1/" /etc/edge/edge.conf && on w2 systemctl start edged; } # NAME
+problem_ids() { on w2 edgectl --json status 2>/dev/null | jq -c '[.problem_list[].id]'; }
+start_as nat
+ok 'a node whose name is taken reports the refusal' eventually 60 eval 'like "$(problems w2)" "*refuses*has taken the name nat*"'
+ok '... and logs it' grep -q 'return_failed.*has taken the name nat' "$LAB_DIR/w2/edgefwd.log"
+ok '... and a repeated join fails' fails_with 'has taken the name nat' w2 mesh join "$token" --region fra --name nat --ephemeral=4s --if-needed
+ok '... and so does a return by hand' fails_with 'change name in /etc/edge/edge.conf' w2 mesh return
+has_dead_peers() { on w2 edgectl --json node list | jq -e 'any(.nodes[]; .name == "edge" and .state == "dead")'; }
+soon has_dead_peers
+ok '... and it blames no other node' is "$(problem_ids)" '["node_refused"]'
+on w2 systemctl stop --now edged
+start_as w2
 ok 'a forgotten node returns after a restart' eventually 90 knows edge 'edge founder nat spare w2'
+ok '... and its problem ends' soon no_problems w2
 ok 'the token is revoked from another node' on spare edgectl mesh revoke "$id"
 ok '... and its tunnel closes' soon has_peers edge 3
 ok '... and it is not listed' is "$(fleet edge .id)" '[]'
 ok 'a return is then refused with the cause' soon fails_with 'the token is revoked' w2 mesh return
 ok 'the attempt has not disturbed the node' no_problems edge w2
+
+revoked=$token
+token=$(on edge edgectl --json mesh invite --fleet | jq -r .token)
+soon eval 'is "$(fleet w2 .issuer)" "[\"edge\"]"'
+ok 'a repeated join stores a new token' join w2 --if-needed
+token=$revoked join w2 --if-needed
+ok '... but not a revoked one' is "$(on w2 cat /etc/edge/join.token)" "$token"
+ok '... and says so' grep -q 'the token is revoked' "$LAB_DIR/w2/join.log"
+on edge edgectl mesh rekey >/dev/null 2>&1
+on spare systemctl kill -s TERM edged
+ok 'a token without nodes is a problem' soon eval 'like "$(problems edge)" "*fleet token * admits no machine*"'
 tap_end
