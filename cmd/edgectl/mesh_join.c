@@ -16,6 +16,7 @@
 #include "edge/os/run.h"
 #include "edge/os/sysctl.h"
 #include "edge/os/udp_connect.h"
+#include "gossip/base/hash.h"
 #include "gossip/crypto/seal.h"
 #include "edge/base/duration.h"
 #include "edge/base/underlay.h"
@@ -321,6 +322,7 @@ static int exchange(struct mesh_setup *s, const struct mesh_question *q,
 	const struct mesh_token *t = s->token;
 	struct attempt a = {t, q, .step = STEP_HANDSHAKE, .blamed = s->inviter};
 	size_t turn = t->is_fleet ? randombytes_uniform((uint32_t)s->inviter_count) : 0;
+	size_t referrals_left = 2 * s->inviter_count;
 	int rc = 0;
 
 	a.tries_left = t->is_reverse ? CALLED_TRIES
@@ -329,6 +331,12 @@ static int exchange(struct mesh_setup *s, const struct mesh_question *q,
 		rc = take_turn(&a, &s->inviter[turn % s->inviter_count], e);
 		/* A launch template cannot try again later. */
 		if (rc > 0 && t->is_fleet && a.answer.refusal == MESH_BUSY && a.tries_left) {
+			rc = 0;
+			usleep(ASK_MS * 1000);
+		}
+		/* Another node of the token may be in the right region. */
+		if (rc > 0 && a.answer.refusal == MESH_OTHER_REGION && a.tries_left &&
+		    --referrals_left) {
 			rc = 0;
 			usleep(ASK_MS * 1000);
 		}
@@ -415,6 +423,12 @@ static int explain(const struct mesh_setup *s, const struct mesh_answer *a, stru
 			"this node was removed from the mesh: run 'edgectl node restore %s' on "
 			"another node",
 			s->name);
+	case MESH_OTHER_REGION:
+		return err_set(
+			e, -EXDEV,
+			"this mesh uses summaries, so the token must come from region %s: run "
+			"'edgectl mesh invite --fleet' on %s",
+			s->region, a->other);
 	case MESH_BUSY:
 		return err_set(e, -EAGAIN,
 			       "too many machines have joined through that node without starting "
@@ -463,6 +477,7 @@ int mesh_ask(struct mesh_setup *s, struct err *e)
 	memcpy(q.wg_pub, s->pub, sizeof(q.wg_pub));
 	memcpy(q.name, s->name, sizeof(q.name));
 	memcpy(q.cluster, s->cluster, sizeof(q.cluster));
+	q.region_sum = hash32(s->region, strlen(s->region));
 	randombytes_buf(q.nonce, sizeof(q.nonce));
 	if (s->is_returning)
 		q.former_addr = s->addr;

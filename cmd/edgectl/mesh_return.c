@@ -35,6 +35,7 @@ static int describe_node(struct mesh_setup *s, struct err *e)
 		return err_set(e, -EINVAL,
 			       "this node is not ephemeral, so the mesh never forgets it");
 	memcpy(s->name, c.name, sizeof(s->name));
+	memcpy(s->region, c.region, sizeof(s->region));
 	memcpy(s->cluster, c.cluster, sizeof(s->cluster));
 	memcpy(s->pub, c.wg_pub, sizeof(s->pub));
 	s->addr = c.mesh_addr[0];

@@ -78,6 +78,7 @@ static struct ctl_client *wait_for_edged(const struct ectl_line *l, struct err *
 struct joined {
 	char name[MODEL_NAME_MAX]; /* of this node */
 	size_t heard;		   /* live nodes that have sent a message since edged started */
+	size_t heard_in_summary;   /* of those, the nodes that a received summary lists */
 	bool is_removed, is_name_taken;
 };
 
@@ -89,7 +90,7 @@ static int look_at_nodes(const struct ectl_line *l, struct ctl_client *c, bool i
 	const msgpack_object *result;
 	int rc = ectl_call(c, "node.list", &none, &result, e);
 
-	j->heard = 0;
+	j->heard = j->heard_in_summary = 0;
 	if (rc)
 		return rc;
 	for (size_t k = 0; k < ectl_count(result, "nodes"); k++) {
@@ -101,13 +102,18 @@ static int look_at_nodes(const struct ectl_line *l, struct ctl_client *c, bool i
 			continue;
 		j->is_name_taken |=
 			!strcmp(ectl_text(n, "name", name), j->name) && !ectl_bool(n, "is_removed");
-		if (!ectl_has(n, "heard_ms"))
+		if (!ectl_has(n, "heard_ms") && !ectl_bool(n, "is_summary"))
 			continue;
+		j->heard_in_summary += ectl_bool(n, "is_summary");
 		if (is_shown && !l->is_json)
 			ectl_line("%s %s (%s)", j->heard ? "       " : "joined:", name,
 				  ectl_str(n, "region"));
 		j->heard++;
 	}
+	if (is_shown && j->heard && j->heard == j->heard_in_summary)
+		ectl_error_line(
+			"edgectl: warning: this node starts a new region. If the region has "
+			"nodes already, leave the mesh and join with a token from one of them");
 	if (is_shown && l->is_json)
 		ectl_print_json(ctl_to_json(result));
 	return 0;

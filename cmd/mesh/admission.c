@@ -233,6 +233,22 @@ static enum mesh_refusal find_refusal(const struct admission *a, const struct ad
 	return conflict_with_pending(a, q);
 }
 
+/* The machine would form a second region of that name, because the first would never hear of it. The first node of a region has no
+ * choice, and an ordinary token may be meant for a machine that gets its seeds by hand. */
+static bool needs_own_region(const struct admission_mesh *m, const struct admission_token *t,
+			     const struct mesh_question *q, char ret_other[MODEL_NAME_MAX])
+{
+	struct admission_node n;
+
+	for (size_t i = 0; t->is_fleet && q->region_sum && m->node_at(i, &n, m->arg); i++)
+		if (n.far_region_sum == q->region_sum && n.state == GOSSIP_ALIVE &&
+		    !n.is_ephemeral && !model_name_check(n.name)) {
+			memcpy(ret_other, n.name, MODEL_NAME_MAX);
+			return true;
+		}
+	return false;
+}
+
 static bool is_retransmission(const struct admission *a, const struct admission_joining *request)
 {
 	for (size_t i = 0; i < a->joining_count; i++)
@@ -263,6 +279,8 @@ bool admission_decide(struct admission *a, const struct admission_mesh *m,
 		if (!memcmp(a->joining[i].peer.wg_pub, q->wg_pub, MESH_KEY_BYTES))
 			a->joining[i] = a->joining[--a->joining_count];
 	ret_answer->refusal = t->left ? find_refusal(a, m, q, ret_answer->other) : MESH_USED_UP;
+	if (!ret_answer->refusal && needs_own_region(m, t, q, ret_answer->other))
+		ret_answer->refusal = MESH_OTHER_REGION;
 	if (ret_answer->refusal)
 		return false;
 	a->joining[a->joining_count++] = j;

@@ -52,6 +52,7 @@ struct admission_node {
 	uint8_t wg_pub[MESH_KEY_BYTES];
 	struct ip_addr addr, endpoint; /* in the mesh, and WireGuard's */
 	uint16_t endpoint_port;
+	uint32_t far_region_sum; /* hash32() of its region, if only a summary lists the node */
 };
 struct admission_mesh {
 	const char *cluster;

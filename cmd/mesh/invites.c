@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "edge/base/log.h"
+#include "gossip/base/hash.h"
 #include "gossip/os/file.h"
 
 #define TICK_MS 1000
@@ -107,6 +108,8 @@ static bool node_at(size_t i, struct admission_node *ret_node, void *arg)
 		.addr = n->node.mesh_addr,
 		.endpoint = n->node.wg_addr,
 		.endpoint_port = n->node.wg_port};
+	if (n->is_summary)
+		ret_node->far_region_sum = hash32(n->node.region, strlen(n->node.region));
 	memcpy(ret_node->name, n->node.name, sizeof(ret_node->name));
 	memcpy(ret_node->wg_pub, n->node.wg_pub, sizeof(ret_node->wg_pub));
 	return true;

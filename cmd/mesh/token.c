@@ -311,6 +311,7 @@ void mesh_question_write(const struct mesh_question *q, uint8_t ret_msg[MESH_DAT
 	put_number(&c, q->is_replacing, 1);
 	put_number(&c, q->is_behind_nat, 1);
 	put_number(&c, is_returning, 1);
+	put_number(&c, q->region_sum, 4);
 }
 
 int mesh_question_read(const uint8_t *msg, size_t len, struct mesh_question *ret)
@@ -334,6 +335,7 @@ int mesh_question_read(const uint8_t *msg, size_t len, struct mesh_question *ret
 	ret->former_addr = (struct ip_addr){0};
 	if (get_number(&c, 1) & 1)
 		memcpy(ret->former_addr.b, ret->nonce, sizeof(ret->nonce));
+	ret->region_sum = (uint32_t)get_number(&c, 4);
 	if (!ip_is_unicast(&ret->endpoint) || !ret->endpoint_port)
 		return -EBADMSG;
 	return sodium_is_zero(ret->wg_pub, sizeof(ret->wg_pub)) ? -EBADMSG : 0;

@@ -70,6 +70,7 @@ struct mesh_question {
 	bool is_endpoint_explicit; /* from --endpoint, and not from the routing table */
 	bool is_replacing;	   /* it may have the name of a node that is down */
 	bool is_behind_nat;
+	uint32_t region_sum; /* hash32() of its region's name, for which there is no room */
 };
 /* The values are part of the protocol. */
 enum mesh_refusal {
@@ -85,6 +86,7 @@ enum mesh_refusal {
 	MESH_BUSY,
 	MESH_NEEDS_ENDPOINT, /* the mesh uses summaries */
 	MESH_REMOVED,	     /* the returning node, by `node rm` */
+	MESH_OTHER_REGION, /* with summaries, only a node of its own region can introduce it there */
 };
 struct mesh_answer {
 	enum mesh_refusal

@@ -43,5 +43,13 @@ join_fra2() { on fra-2 edgectl mesh join "$(<"$LAB_DIR/token")" --region fra "$@
 ok 'a mesh with summaries refuses a node without an endpoint' like "$(join_fra2 --endpoint none)" '*uses summaries*--endpoint*'
 ok '... and admits one with an endpoint, by the same token' join_fra2
 ok '... which gets that mode' on fra-2 grep -x 'mode = summaries' /etc/edge/edge.conf
+lab_region ams
+boot ams-1 ams
+boot ams-2 ams
+on fra-1 edgectl --json mesh invite --fleet | jq -r .token >"$LAB_DIR/token"
+join_ams() { on "$1" edgectl mesh join "$(<"$LAB_DIR/token")" --region ams 2>&1; } # MACHINE
+ok "a region's first node joins through another region" join_ams ams-1
+soon eval 'on fra-1 edgectl node list | grep ams-1'
+ok '... but its second node is referred to the first' like "$(join_ams ams-2)" '*must come from region ams*on ams-1'
 LAB_NODES=()
 tap_end

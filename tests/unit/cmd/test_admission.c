@@ -38,6 +38,7 @@ static const struct admission_node nodes[] = {
 	{.id = {{3}}, .name = "left", .state = GOSSIP_LEFT},
 	{.id = {{4}}, .name = "removed", .state = GOSSIP_DEAD, .is_removed = true},
 	{.id = {{5}}, .name = "vanished", .state = GOSSIP_DEAD, .is_ephemeral = true},
+	{.id = {{6}}, .name = "far", .state = GOSSIP_ALIVE, .far_region_sum = 77},
 };
 static struct admission admission;
 static struct admission_mesh mesh;
@@ -385,6 +386,18 @@ static void test_return_when_the_successor_is_down_then_refused(void **state)
 	assert_int_equal(request(0, q), MESH_ADMITTED);
 }
 
+static void test_fleet_token_when_the_region_is_another_one_then_refused(void **state)
+{
+	struct mesh_question q = {.wg_pub = {20}, .region_sum = 77};
+
+	(void)state;
+	admission.token[0].is_fleet = true;
+	assert_int_equal(request(0, q), MESH_OTHER_REGION);
+	assert_string_equal(answer.other, "far");
+	q.region_sum++; /* the first node of its region */
+	assert_int_equal(request(0, q), MESH_ADMITTED);
+}
+
 static void test_replace_when_the_node_runs_then_refused(void **state)
 {
 	struct mesh_question q = {.wg_pub = {20}, .name = "up", .is_replacing = true};
@@ -442,6 +455,7 @@ int main(void)
 		T(test_return_when_asked_then_only_the_own_address_in_the_mesh),
 		T(test_name_when_an_ephemeral_node_has_vanished_then_free),
 		T(test_return_when_the_successor_is_down_then_refused),
+		T(test_fleet_token_when_the_region_is_another_one_then_refused),
 		T(test_replace_when_the_node_runs_then_refused),
 		T(test_token_when_reverse_then_its_endpoint_survives_a_restart),
 		T(test_endpoint_when_mistyped_then_not_taken_for_a_name),
