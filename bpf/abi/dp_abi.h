@@ -633,8 +633,9 @@ struct dp_service_stat {
 	__u64 packets;
 	__u64 bytes;
 	__u64 drops; /* a sum of DP_DROPS(); only the difference of two readings can be split */
+	__u64 mesh_packets, mesh_bytes; /* the part that another node has counted first */
 };
-DP_ASSERT_SIZE(struct dp_service_stat, 24);
+DP_ASSERT_SIZE(struct dp_service_stat, 40);
 /* limited: packets that a limit or filter dropped. requests: SYNs and datagrams among those, or without a backend. */
 #define DP_DROPS(limited, requests) ((__u64)(requests) << 32 | (limited))
 #define DP_DROPS_LIMITED(drops) ((__u32)(drops))

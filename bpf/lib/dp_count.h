@@ -69,6 +69,21 @@ static __always_inline void dp_stat_add(__u32 svc_idx, __u32 backend_idx, __u32 
 	dp_stat_one(&dp_be_stat, backend_idx, packets, bytes);
 }
 
+/* dp_stat_add() for packets that came from another node. */
+static __always_inline void dp_stat_add_mesh(__u32 svc_idx, __u32 backend_idx, __u32 packets,
+					     __u32 bytes)
+{
+	struct dp_service_stat *s = bpf_map_lookup_elem(&dp_svc_stat, &svc_idx);
+
+	if (s) {
+		s->packets += packets;
+		s->bytes += bytes;
+		s->mesh_packets += packets;
+		s->mesh_bytes += bytes;
+	}
+	dp_stat_one(&dp_be_stat, backend_idx, packets, bytes);
+}
+
 static __always_inline void dp_stat_reply(__u32 backend_idx, __u32 packets)
 {
 	struct dp_stat *s = bpf_map_lookup_elem(&dp_be_stat, &backend_idx);

@@ -151,7 +151,8 @@ __noinline enum dp_end dp_deliver(struct __sk_buff *skb, struct dp_work *w)
 	if (w->pkt.frag != DP_FRAG_LATER)
 		dp_outcome_request(&w->pkt, w->hop.slot, w->hop.cport_be, w->hop.bport_be);
 	if (w->path.is_mesh)
-		dp_stat_add(l->svc_idx, l->backend_idx, w->path.packets, skb->len - w->path.l2);
+		dp_stat_add_mesh(l->svc_idx, l->backend_idx, w->path.packets,
+				 skb->len - w->path.l2);
 	dp_tag_for(skb, l);
 	return l->ifindex ? dp_deliver_bridge(skb, w, w->hop.slot, l->ifindex)
 			  : dp_deliver_host(skb, w, host);

@@ -3,7 +3,7 @@
  *
  * {now_ms: for rates, is_forwarding: the maps are at hand, text: why not, or "",
  *  reasons:  [{name, meaning, is_drop, packets}]              in the order of bpf/abi/dp_reasons.h
- *  services: [{service, family: 4 | 6, packets, bytes}]       through this node as an edge; where backends take parts of its
+ *  services: [{service, family: 4 | 6, packets, bytes, mesh_packets, mesh_bytes}]   where backends take parts of its
  *            ports, also parts: [{ports: "LO-HI", or null: the others, packets, bytes}]
  *  backends: [{spec, packets, replies, bytes}]
  *  gossip:   {counter: n}, loop: {counter: n}}                gossip/gossip.h GOSSIP_COUNTERS, gossip/transport/loop.h
@@ -57,29 +57,27 @@ static void put_reasons(const struct stats_reason *r, size_t count, struct ctl_o
 	ctl_end(o);
 }
 
-static void put_stat(const struct dp_stat *s, struct ctl_out *o)
+static void put_stat(const struct dp_service_stat *s, struct ctl_out *o)
 {
 	ctl_key_uint(o, "packets", s->packets);
 	ctl_key_uint(o, "bytes", s->bytes);
+	ctl_key_uint(o, "mesh_packets", s->mesh_packets);
+	ctl_key_uint(o, "mesh_bytes", s->mesh_bytes);
 }
 
 static bool entry_stat(const struct ctl_look *l, const char *name, const struct route_entry *e,
-		       struct dp_stat *ret_stat)
+		       struct dp_service_stat *ret_stat)
 {
 	uint32_t idx = plan_svc_idx(l->v.plan, name, e->family, e->part);
-	struct dp_service_stat s;
 
-	if (!idx || stats_svc(l->v.fds, idx, &s))
-		return false;
-	*ret_stat = (struct dp_stat){.packets = s.packets, .bytes = s.bytes};
-	return true;
+	return idx && !stats_svc(l->v.fds, idx, ret_stat);
 }
 
 /* Of a service in one family: the whole and its parts. False: none of them is counted. */
 static bool sum_entries(const struct ctl_look *l, const char *name, const struct route_entry *e,
-			size_t count, struct dp_stat *ret_sum)
+			size_t count, struct dp_service_stat *ret_sum)
 {
-	struct dp_stat sum = {0}, s;
+	struct dp_service_stat sum = {0}, s;
 	bool is_counted = false;
 
 	for (size_t i = 0; i < count; i++) {
@@ -87,6 +85,8 @@ static bool sum_entries(const struct ctl_look *l, const char *name, const struct
 			continue;
 		sum.packets += s.packets;
 		sum.bytes += s.bytes;
+		sum.mesh_packets += s.mesh_packets;
+		sum.mesh_bytes += s.mesh_bytes;
 		is_counted = true;
 	}
 	*ret_sum = sum;
@@ -97,7 +97,7 @@ static bool sum_entries(const struct ctl_look *l, const char *name, const struct
 static void put_parts(const struct ctl_look *l, const char *name, const struct route_entry *e,
 		      size_t count, struct ctl_out *o)
 {
-	struct dp_stat s;
+	struct dp_service_stat s;
 	char ports[16];
 
 	ctl_key_array(o, "parts");
@@ -121,7 +121,7 @@ static void put_services(const struct ctl_look *l, const char *only, size_t limi
 	ctl_key_array(o, "services");
 	for (size_t i = 0, next; has_maps && r && i < r->entry_count; i = next) {
 		const char *name = l->v.view->service[r->entry[i].service_idx].name;
-		struct dp_stat s;
+		struct dp_service_stat s;
 
 		next = i + 1;
 		while (next < r->entry_count &&
@@ -166,7 +166,8 @@ static void put_backends(const struct ctl_look *l, const char *only, bool has_ma
 		ctl_map(o);
 		ctl_key_text(o, "spec", route_backend_spec(v, l->by_service[i], spec));
 		ctl_key_uint(o, "replies", s.replies);
-		put_stat(&s, o);
+		ctl_key_uint(o, "packets", s.packets);
+		ctl_key_uint(o, "bytes", s.bytes);
 		ctl_put_backend_outcomes(l, b, o);
 		ctl_end(o);
 	}

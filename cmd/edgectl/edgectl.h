@@ -142,6 +142,8 @@ int ectl_ask_nodes(const struct ectl_line *l, struct ctl_client *c, enum ectl_ex
 		   struct err *e);
 
 /* ---- stats_sum.c */
+/* Removes from one node's services the traffic that another node has counted first. */
+void ectl_stats_keep_entered(json_t *stats);
 /* Adds one node's result of `stats`, which may have rates, to the sum. The sum begins as an empty object. */
 void ectl_stats_add(json_t *sum, const struct ectl_reply *from, json_t *stats);
 /* Takes a list, and returns its `count` items with the highest packets_per_s, in that order. */

@@ -320,6 +320,8 @@ static json_t *gather(const struct ectl_line *l, const struct ectl_replies *all,
 	for (const struct ectl_reply *r = all->reply; r < all->reply + all->count; r++) {
 		json_t *now = r->result ? ectl_need(ctl_to_json(r->result)) : NULL;
 
+		if (now && l->is_all)
+			ectl_stats_keep_entered(now);
 		if (now && last) {
 			add_rates(now, json_object_get(last, r->node) ?: now);
 			json_object_set_nocheck(last, r->node, now);

@@ -42,8 +42,17 @@ static const char *identity(const json_t *item, const char *name, char buf[ECTL_
 	return buf;
 }
 
-/* An item's other keys, such as its outcomes, hold for the whole mesh. They come from the first node that has the item. */
-static void add_list(json_t *sum, const json_t *stats, const char *key, const char *name)
+static bool is_backend_of(const json_t *item, const char *node)
+{
+	const char *spec = ctl_text_of(item, "spec");
+
+	return !strncmp(spec, node, strlen(node)) && spec[strlen(node)] == '/';
+}
+
+/* An item's other keys, such as its outcomes, hold for the whole mesh, so any node's will do.
+ * A backend's own node has counted the packets of all edges. The edges' counts are used only without that node. */
+static void add_list(json_t *sum, const char *node, const json_t *stats, const char *key,
+		     const char *name)
 {
 	json_t *list = member(sum, key, json_array), *index = ectl_need(json_object()), *item;
 	char id[ECTL_TEXT_MAX];
@@ -55,13 +64,17 @@ static void add_list(json_t *sum, const json_t *stats, const char *key, const ch
 	{
 		json_t *same = json_object_get(index, identity(item, name, id));
 
-		if (same) {
+		if (!same) {
+			same = ectl_need(json_copy(item));
+			json_object_del(same, "parts");
+			json_array_append_new(list, same);
+		} else if (!json_object_get(same, "is_from_own_node")) {
 			add_traffic(same, item);
-			continue;
 		}
-		same = ectl_need(json_copy(item));
-		json_object_del(same, "parts");
-		json_array_append_new(list, same);
+		if (is_backend_of(item, node)) {
+			json_object_update(same, item);
+			json_object_set_new(same, "is_from_own_node", json_true());
+		}
 	}
 	json_decref(index);
 }
@@ -101,6 +114,27 @@ static json_t *node_totals(const struct ectl_reply *from, const json_t *stats)
 	return row;
 }
 
+static void subtract(json_t *item, const char *key, const char *part)
+{
+	json_int_t rest = json_integer_value(json_object_get(item, key)) -
+			  json_integer_value(json_object_get(item, part));
+
+	json_object_set_new(item, key, json_integer(rest > 0 ? rest : 0));
+	json_object_del(item, part);
+}
+
+void ectl_stats_keep_entered(json_t *stats)
+{
+	json_t *service;
+	size_t i;
+
+	json_array_foreach(json_object_get(stats, "services"), i, service)
+	{
+		subtract(service, "packets", "mesh_packets");
+		subtract(service, "bytes", "mesh_bytes");
+	}
+}
+
 void ectl_stats_add(json_t *sum, const struct ectl_reply *from, json_t *stats)
 {
 	static const char *const taken[] = {"now_ms", "interval_ms", "is_forwarding", "text"};
@@ -110,9 +144,9 @@ void ectl_stats_add(json_t *sum, const struct ectl_reply *from, json_t *stats)
 		for (size_t i = 0; i < sizeof(taken) / sizeof(taken[0]); i++)
 			if (json_object_get(stats, taken[i]))
 				json_object_set(sum, taken[i], json_object_get(stats, taken[i]));
-	add_list(sum, stats, "reasons", "name");
-	add_list(sum, stats, "services", "service");
-	add_list(sum, stats, "backends", "spec");
+	add_list(sum, from->node, stats, "reasons", "name");
+	add_list(sum, from->node, stats, "services", "service");
+	add_list(sum, from->node, stats, "backends", "spec");
 	add_counters(sum, stats, "gossip");
 	add_counters(sum, stats, "loop");
 	json_array_append_new(member(sum, "nodes", json_array), node_totals(from, stats));

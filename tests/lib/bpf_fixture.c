@@ -562,7 +562,7 @@ int bf_setup(void **state)
 	bf_table_clear(bf_map(b, "dp_frag"));
 	bf_table_clear(bf_map(b, "dp_frag_out"));
 	zero_percpu(b, "dp_reason", DP_REASON_SLOTS, sizeof(uint64_t));
-	zero_percpu(b, "dp_svc_stat", 64, sizeof(struct dp_stat));
+	zero_percpu(b, "dp_svc_stat", 64, sizeof(struct dp_service_stat));
 	zero_percpu(b, "dp_be_stat", 64, sizeof(struct dp_stat));
 	return 0;
 }
@@ -685,7 +685,8 @@ void bf_reasons(const struct bf *b, uint64_t ret_counts[DP_REASON_SLOTS])
 
 uint64_t bf_stat_packets(const struct bf *b, const char *map, uint32_t idx)
 {
-	return sum_percpu(b, map, idx, sizeof(struct dp_stat));
+	return sum_percpu(b, map, idx,
+			  bpf_map__value_size(bpf_object__find_map_by_name(b->skel->obj, map)));
 }
 
 void bf_sums(const struct bf *b, const char *map, size_t value_bytes, uint32_t count,

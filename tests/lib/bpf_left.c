@@ -25,7 +25,7 @@ static uint64_t svc_packets(const struct bf *b)
 {
 	uint64_t one[SVCS], sum = 0;
 
-	bf_sums(b, "dp_svc_stat", sizeof(struct dp_stat), SVCS, one);
+	bf_sums(b, "dp_svc_stat", sizeof(struct dp_service_stat), SVCS, one);
 	for (uint32_t i = 0; i < SVCS; i++)
 		sum += one[i];
 	return sum;

@@ -42,14 +42,12 @@ ok "the other node's refusal is shown" like "$(run ams route show chess --node n
 ok '--node with --all is a usage error' like "$(run ams stats --node nyc-1 --all)" '*cannot be combined*exit 2'
 
 # ---- sums
-entered() { "$@" --json stats | jq '[.services[].packets]|add'; }
-sum_is_right() {
-	local node sum=0
-	for node in "${LAB_NODES[@]}"; do sum=$((sum + $(entered lab_ctl "$node"))); done
-	is "$(ams --json stats --all | jq -c '[([.services[].packets], [.backends[].packets], [.nodes[].packets] | add), (.nodes|length), .unanswered]')" \
-		"[$sum,$sum,$sum,4,[]]"
-}
-ok 'stats --all is the sum of the nodes' soon sum_is_right
+totals() { ams --json stats --all | jq -c '[[.services[].packets], [.backends[].packets], [.nodes[]|select(.region == "ams").packets], [.nodes[].packets] | add]'; }
+has_grown() { is "$(totals | jq -c --argjson was "$1" '[., $was] | transpose | map(.[0] - .[1])')" "$2"; } # TOTALS GROWTH
+before=$(totals)
+for client in c-ams c-ams c-ams c-nyc c-nyc; do answers $client; done
+ok 'stats --all counts each request once, where it enters' soon has_grown "$before" '[5,5,3,5]'
+ok '... and has all nodes' is "$(ams --json stats --all | jq -c '[(.nodes|length), .unanswered]')" '[4,[]]'
 lab_app flood-ams c-ams sh -c "while sleep 0.02; do echo x; done | socat -u - UDP:$VIP:7000"
 lab_app flood-nyc c-nyc sh -c "while sleep 0.02; do echo x; done | socat -u - UDP:$VIP:7000"
 busy_regions() { is "$(ams --json top --all --count 1 | jq -c '[.nodes[]|select(.packets_per_s > 0).region]|unique')" '["ams","nyc"]'; }

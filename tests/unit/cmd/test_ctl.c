@@ -312,7 +312,7 @@ static void test_stats_when_maps_then_counts(void **state)
 	text = ask("stats", NULL);
 	must_have(text, "\"is_drop\"=>true, \"packets\"=>99");
 	must_have(text, "{\"service\"=>\"dns\", \"family\"=>6, \"packets\"=>6, \"bytes\"=>600, "
-			"\"outcomes\"=>nil}");
+			"\"mesh_packets\"=>0, \"mesh_bytes\"=>0, \"outcomes\"=>nil}");
 	must_have(text, "{\"spec\"=>\"s1/dns/10.0.0.3:5300\", \"replies\"=>0, \"packets\"=>8, "
 			"\"bytes\"=>800, "
 			"\"outcomes\"=>nil}");

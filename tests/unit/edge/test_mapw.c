@@ -84,7 +84,7 @@ static int setup(void **state)
 		.probe = create(BPF_MAP_TYPE_ARRAY, "t_probe", 4, sizeof(struct dp_probe),
 				DP_PROBE_SLOTS, false),
 		.svc_stat = create(BPF_MAP_TYPE_PERCPU_ARRAY, "t_svc_stat", 4,
-				   sizeof(struct dp_stat), s->svcs, false),
+				   sizeof(struct dp_service_stat), s->svcs, false),
 		.be_stat = create(BPF_MAP_TYPE_PERCPU_ARRAY, "t_be_stat", 4, sizeof(struct dp_stat),
 				  s->backends, false),
 	};
@@ -332,14 +332,16 @@ static void test_apply_when_an_index_is_free_then_its_counters_are_zero(void **s
 		.kind = PLAN_BACKEND, .idx = 7, .arg.word = DP_BE_WORD(DP_BE_DEAD, 1, 2)};
 	struct plan_op svc = {.kind = PLAN_SVC, .idx = 7, .arg.svc = {.svc_id = 5}};
 	struct dp_stat counted[1024], got;
-	struct dp_service_stat of_service;
+	struct dp_service_stat all[1024], of_service;
 	uint32_t idx = 7;
 
 	need_maps(t);
 	assert_in_range(libbpf_num_possible_cpus(), 1, 1024);
-	for (size_t i = 0; i < 1024; i++)
+	for (size_t i = 0; i < 1024; i++) {
 		counted[i] = (struct dp_stat){.packets = 3, .bytes = 300};
-	assert_int_equal(bpf_map_update_elem(t->fds.svc_stat, &idx, counted, BPF_ANY), 0);
+		all[i] = (struct dp_service_stat){.packets = 3, .bytes = 300};
+	}
+	assert_int_equal(bpf_map_update_elem(t->fds.svc_stat, &idx, all, BPF_ANY), 0);
 	assert_int_equal(bpf_map_update_elem(t->fds.be_stat, &idx, counted, BPF_ANY), 0);
 	apply_ok(t, backend);
 	apply_ok(t, svc);

@@ -23,8 +23,8 @@ static int setup(void **state)
 	memset(f, 0xff, sizeof(*f));
 	f->reason =
 		bpf_map_create(BPF_MAP_TYPE_PERCPU_ARRAY, "t_reason", 4, 8, DP_REASON_SLOTS, NULL);
-	f->svc_stat = bpf_map_create(BPF_MAP_TYPE_PERCPU_ARRAY, "t_svc", 4, sizeof(struct dp_stat),
-				     8, NULL);
+	f->svc_stat = bpf_map_create(BPF_MAP_TYPE_PERCPU_ARRAY, "t_svc", 4,
+				     sizeof(struct dp_service_stat), 8, NULL);
 	f->be_stat = bpf_map_create(BPF_MAP_TYPE_PERCPU_ARRAY, "t_be", 4, sizeof(struct dp_stat), 8,
 				    NULL);
 	*state = f;
