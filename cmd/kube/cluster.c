@@ -9,7 +9,8 @@
 #include "edge/base/array.h"
 
 #define SLICE_KEY_MAX 320
-#define PODS_PER_WEIGHT 10 /* so many pods have the weight that the Service declares */
+#define PODS_PER_WEIGHT 10  /* so many pods have the weight that the Service declares */
+#define PROXY_LATE_MS 15000 /* kube-proxy normally serves a ready pod within a second */
 
 enum readiness { PRESENT, SERVING, READY };
 
@@ -334,10 +335,20 @@ static int add_problem(struct listing *l, const struct kube_known *k, const char
 	return en ? 0 : -ENOMEM;
 }
 
+static bool is_proxy_late(const struct kube_pods *p)
+{
+	return p->ready && !p->is_confirmed && p->asked_ms > p->ready_ms + PROXY_LATE_MS;
+}
+
 static int add_service(struct listing *l, const struct kube_known *k,
 		       const struct ip_addr address[KUBE_FAMILIES])
 {
 	if ((!k->wanted.is_served || k->service.reason) && add_problem(l, k, k->wanted.message))
+		return -ENOMEM;
+	if ((is_proxy_late(&k->pods[0]) || is_proxy_late(&k->pods[1])) &&
+	    add_problem(l, k,
+			"kube-proxy does not serve its ready pods; check kube-proxy, its "
+			"nodePortAddresses, and [kubernetes] address"))
 		return -ENOMEM;
 	for (size_t family = 0; family < KUBE_FAMILIES; family++) {
 		if (!k->pods[family].all || !has_ingress(&k->wanted, family))
@@ -362,12 +373,12 @@ static int add_service(struct listing *l, const struct kube_known *k,
 int kube_cluster_report(const struct kube_cluster *c, const struct ip_addr address[KUBE_FAMILIES],
 			struct container_report *ret_report)
 {
-	const size_t most_of_service = 2 + KUBE_FAMILIES * LABELS_SERVICES_MAX;
+	const size_t most_of_service = 3 + KUBE_FAMILIES * LABELS_SERVICES_MAX;
 	struct listing l = {ret_report, 0};
 	int rc = 0;
 
 	for (const struct kube_known *k = c->services; k && !rc; k = k->hh.next) {
-		if (!k->pods[0].all && !k->pods[1].all)
+		if (k->service.has_left || (!k->pods[0].all && !k->pods[1].all))
 			continue;
 		if (ret_report->count + most_of_service >= CONTAINER_ENTRIES_MAX)
 			return add_problem(&l, k,

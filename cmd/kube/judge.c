@@ -11,6 +11,8 @@
 struct verdict {
 	struct kube_status status;
 	bool is_used[MODEL_PORTS_MAX]; /* by the Service's port */
+	const char *joined,
+		*missing; /* one of its edge services that exists, and one that does not */
 };
 
 /* Keeps the first reason. */
@@ -103,12 +105,10 @@ static void judge_entry(const struct kube_service *s, const struct container_ent
 	const json_t *service = json_object_get(mesh, en->service);
 
 	if (!service) {
-		explain(&v->status, "NoEdgeService",
-			"the mesh has no service %s; its operator creates it with edgectl service "
-			"add",
-			en->service);
+		v->missing = en->service;
 		return;
 	}
+	v->joined = v->joined ?: en->service;
 	if (s->wants_affinity && strcmp(kube_text(service, "hash", NULL), "source") != 0)
 		explain(&v->status, "AffinityNotEnforced",
 			"sessionAffinity ClientIP needs the policy hash=source on service %s",
@@ -120,9 +120,19 @@ static void judge_entry(const struct kube_service *s, const struct container_ent
 	judge_addresses(s, service, &v->status);
 }
 
+static void explain_missing(struct verdict *v)
+{
+	if (v->missing)
+		explain(&v->status, "NoEdgeService",
+			"the mesh has no service %s; its operator creates it with edgectl service "
+			"add",
+			v->missing);
+}
+
 /* The Service is served, but perhaps not as its owner expects. */
 static void warn(const struct kube_service *s, struct verdict *v)
 {
+	explain_missing(v);
 	if (s->reason)
 		explain(&v->status, s->reason,
 			"%.130s; the backends keep their settings, and no new ones are added",
@@ -135,10 +145,12 @@ static void warn(const struct kube_service *s, struct verdict *v)
 	for (size_t i = 0; i < MODEL_PORTS_MAX && s->ports.pair[i].from; i++)
 		if (!v->is_used[i])
 			explain(&v->status, "PortNotPublished",
-				"%s/%u is not published, because service %s lacks it",
+				"%s/%u is not published, because service %s lacks it%s",
 				model_proto_text((uint8_t)s->ports.pair[i].l4_proto),
-				s->ports.pair[i].from, s->entry->service);
-	explain(&v->status, "Served", "the pods are backends of service %s", s->entry->service);
+				s->ports.pair[i].from, v->joined,
+				s->entry->settings.ports.lo ? " or edge.ports excludes it" : "");
+	explain(&v->status, "Served", "the pods are backends of service %s%s", v->joined,
+		s->entry_count > 1 ? " and of the others in edge.service" : "");
 }
 
 struct kube_status kube_service_judge(const struct kube_service *s, const json_t *mesh)
@@ -146,10 +158,14 @@ struct kube_status kube_service_judge(const struct kube_service *s, const json_t
 	struct verdict v = {0};
 	char text[IP_TEXT_MAX];
 
+	if (s->has_left)
+		return v.status;
 	if (!s->entry_count)
 		explain(&v.status, s->reason, "%s", s->message);
 	for (size_t i = 0; i < s->entry_count; i++)
 		judge_entry(s, &s->entry[i], mesh, &v);
+	if (!v.joined)
+		explain_missing(&v);
 	if (!ip_is_zero(&s->wanted_ip) &&
 	    !ip_is_among(&s->wanted_ip, v.status.ingress, v.status.ingress_count))
 		explain(&v.status, "AddressNotAvailable",

@@ -41,31 +41,41 @@ static int send_json(struct client *c, struct client_request q, json_t *body, st
 	return rc;
 }
 
-/* With the version, the server refuses a status that was computed for another state of the Service. */
-static int write_status(struct client *c, const struct kube_service *s,
-			const struct kube_status *status, struct err *e)
+static json_t *status_patch(const struct kube_status *status)
 {
-	int len = (int)strcspn(s->key, "/");
-	char path[2 * KUBE_KEY_MAX], ip[IP_TEXT_MAX];
 	json_t *ingress = json_array();
+	char ip[IP_TEXT_MAX];
 
-	snprintf(path, sizeof(path), "/api/v1/namespaces/%.*s/services/%s/status", len, s->key,
-		 s->key + len + 1);
 	/* Without ipMode, kube-proxy would capture the pods' own packets to the VIP. */
 	for (size_t i = 0; i < status->ingress_count; i++)
 		json_array_append_new(ingress, json_pack("{s:s, s:s}", "ip",
 							 ip_text(&status->ingress[i], ip), "ipMode",
 							 "Proxy"));
-	return send_json(
-		c,
-		(struct client_request){path, "PATCH",
-					.type = "application/strategic-merge-patch+json"},
-		json_pack("{s:{s:o}, s:{s:{s:o}, s:[{s:s, s:s, s:s, s:o, s:o}]}}", "metadata",
-			  "resourceVersion", ctl_text_json(s->version), "status", "loadBalancer",
-			  "ingress", ingress, "conditions", "type", KUBE_CONDITION, "status",
-			  status->is_served ? "True" : "False", "reason", status->reason, "message",
-			  ctl_text_json(status->message), "lastTransitionTime", time_now()),
-		e);
+	return json_pack("{s:{s:o}, s:[{s:s, s:s, s:s, s:o, s:o}]}", "loadBalancer", "ingress",
+			 ingress, "conditions", "type", KUBE_CONDITION, "status",
+			 status->is_served ? "True" : "False", "reason", status->reason, "message",
+			 ctl_text_json(status->message), "lastTransitionTime", time_now());
+}
+
+/* With the version, the server refuses a status that was computed for another state of the Service.
+ * The addresses of a Service that has left may be another load balancer's, so only the condition is deleted. */
+static int write_status(struct client *c, const struct kube_service *s,
+			const struct kube_status *status, struct err *e)
+{
+	json_t *patch = s->has_left ? json_pack("{s:[{s:s, s:s}]}", "conditions", "type",
+						KUBE_CONDITION, "$patch", "delete")
+				    : status_patch(status);
+	int len = (int)strcspn(s->key, "/");
+	char path[2 * KUBE_KEY_MAX];
+
+	snprintf(path, sizeof(path), "/api/v1/namespaces/%.*s/services/%s/status", len, s->key,
+		 s->key + len + 1);
+	return send_json(c,
+			 (struct client_request){path, "PATCH",
+						 .type = "application/strategic-merge-patch+json"},
+			 json_pack("{s:{s:o}, s:o}", "metadata", "resourceVersion",
+				   ctl_text_json(s->version), "status", patch),
+			 e);
 }
 
 /* The name makes the server refuse the same event from a second node. `occasion` tells it from an earlier one with the same text. */
@@ -166,7 +176,7 @@ int kube_publish(struct kube_cluster *cluster, struct client *c, const json_t *p
 				 cluster->conf->node, problem);
 		}
 		rc = has_status ? write_status(c, &s, &what, e) : 0;
-		if (!rc)
+		if (!rc && !s.has_left)
 			rc = write_event(c, &s, &what, has_status ? s.version : occasion, e);
 		/* Another node was faster, or the Service is gone. */
 		return !rc || rc == -EEXIST || rc == -ENOENT ? 1 : rc;

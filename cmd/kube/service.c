@@ -96,13 +96,28 @@ static void read_ports(struct kube_service *s, const json_t *ports)
 	}
 }
 
+/* Many charts set a range that allows every client. */
+static bool restricts_sources(const json_t *ranges)
+{
+	const json_t *range;
+	size_t i;
+
+	json_array_foreach(ranges, i, range)
+	{
+		if (strcmp(kube_text(range, NULL), "0.0.0.0/0") != 0 &&
+		    strcmp(kube_text(range, NULL), "::/0") != 0)
+			return true;
+	}
+	return false;
+}
+
 static void read_spec(struct kube_service *s, const json_t *spec, const json_t *annotations)
 {
 	const char *ip = kube_text(spec, "loadBalancerIP", NULL);
 	const json_t *families = json_object_get(spec, "ipFamilies"), *family;
 	size_t i;
 
-	if (json_array_size(json_object_get(spec, "loadBalancerSourceRanges")) ||
+	if (restricts_sources(json_object_get(spec, "loadBalancerSourceRanges")) ||
 	    kube_text(annotations, SOURCE_RANGES, NULL)[0])
 		refuse(s, "SourceRangesNotEnforced",
 		       "edge does not enforce loadBalancerSourceRanges; remove them, and use a "
@@ -167,7 +182,7 @@ static json_t *own_annotations(json_t *annotations, json_t *services)
 
 	json_object_foreach(annotations, key, value)
 	{
-		if (!strchr(key, '/'))
+		if (!strchr(key, '/') && !json_object_get(services, key))
 			json_object_set(own, key, value);
 	}
 	return own;
@@ -189,14 +204,18 @@ static int read_entries(struct kube_service *s, const json_t *metadata,
 	const char *namespace = kube_text(metadata, "namespace", NULL),
 		   *name = kube_text(metadata, "name", NULL);
 	json_t *annotations = json_object_get(metadata, "annotations");
-	json_t *services =
-		json_pack("{s:s}", "edge.service",
-			  json_string_value(json_object_get(annotations, "edge.service")) ?: name);
+	const char *named = kube_text(annotations, "edge.service", NULL);
+	json_t *services = json_pack("{s:s}", "edge.service", named[0] ? named : name);
 	json_t *own = own_annotations(annotations, services);
 	static struct labels bare, full;
 	bool has_settings;
-	int rc = own ? read_labels(s, services, &bare) : -ENOMEM;
+	int rc;
 
+	if (!named[0] && strlen(name) >= MODEL_NAME_MAX)
+		refuse(s, "InvalidAnnotation",
+		       "the Service's name is too long for an edge service; set the annotation "
+		       "edge.service");
+	rc = own ? read_labels(s, services, &bare) : -ENOMEM;
 	for (size_t i = 0; !rc && i < bare.count; i++)
 		if (!is_allowed(conf, namespace, bare.entry[i].service))
 			refuse(s, "NotAllowed",
@@ -256,20 +275,24 @@ int kube_service_read(const json_t *object, const struct conf_kubernetes *conf,
 {
 	const json_t *metadata = json_object_get(object, "metadata"),
 		     *spec = json_object_get(object, "spec");
+	const char *class = kube_text(spec, "loadBalancerClass", NULL);
 	struct kube_service s = {0};
-	int rc;
+	int rc = 0;
 
 	if (!json_is_object(spec) || !kube_key(kube_text(metadata, "namespace", NULL),
 					       kube_text(metadata, "name", NULL), s.key))
 		return -EBADMSG;
-	if (strcmp(kube_text(spec, "type", NULL), "LoadBalancer") != 0 ||
-	    strcmp(kube_text(spec, "loadBalancerClass", NULL), conf->class) != 0)
+	read_status(json_object_get(object, "status"), &s.status);
+	s.has_left = !class[0] && s.status.reason[0];
+	if (!s.has_left && (strcmp(kube_text(spec, "type", NULL), "LoadBalancer") != 0 ||
+			    strcmp(class, conf->class) != 0))
 		return -ENOENT;
 	snprintf(s.uid, sizeof(s.uid), "%s", kube_text(metadata, "uid", NULL));
 	snprintf(s.version, sizeof(s.version), "%s", kube_text(metadata, "resourceVersion", NULL));
-	read_spec(&s, spec, json_object_get(metadata, "annotations"));
-	read_status(json_object_get(object, "status"), &s.status);
-	rc = read_entries(&s, metadata, conf);
+	if (!s.has_left) {
+		read_spec(&s, spec, json_object_get(metadata, "annotations"));
+		rc = read_entries(&s, metadata, conf);
+	}
 	if (!rc)
 		*ret_service = s;
 	return rc;

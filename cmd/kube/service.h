@@ -28,8 +28,9 @@ struct kube_service {
 	char key[KUBE_KEY_MAX], uid[40], version[KUBE_VERSION_MAX];
 	uint16_t health_port; /* 0 unless externalTrafficPolicy is Local */
 	bool has_family[KUBE_FAMILIES], wants_affinity;
-	struct ip_addr wanted_ip;      /* loadBalancerIP; zero = any */
-	struct model_port_map ports;   /* with their node ports */
+	bool has_left;		     /* it has no class any more, but still has edge's condition */
+	struct ip_addr wanted_ip;    /* loadBalancerIP; zero = any */
+	struct model_port_map ports; /* with their node ports */
 	struct container_entry *entry; /* one for each edge service, without addresses */
 	size_t entry_count;
 	const char *reason; /* why it cannot be served as declared, or NULL */

@@ -62,7 +62,14 @@ ok '... such as the check' is "$(on edge edgectl --json backend list | jq -c '[.
 kc annotate service web --overwrite edge.weight=heavy >/dev/null
 ok 'a wrong annotation is described' soon described web "annotation edge.weight: got 'heavy'"
 ok '... and the backends stay' served_has 'k1=20 k2=60'
+on k1 edgectl backend set "$(on k1 edgectl --json backend list | jq -r '.backends[] | select(.node == "k1").spec')" --weight 77 >/dev/null
+ok "an operator's weight holds" soon served_has 'k1=77 k2=60'
 kc annotate service web edge.weight- edge.check- >/dev/null
+ok '... until the annotation changes' soon served_has 'k1=10 k2=30'
+kc annotate service web edge.service=web,absent >/dev/null
+ok 'a missing edge service is described' soon described web 'the mesh has no service absent'
+ok '... and the other one is still served' served_has 'k1=10 k2=30'
+kc annotate service web edge.service- >/dev/null
 ok "a port that the Service lacks cannot be added to the edge service" like "$(on edge edgectl service set web --add-port tcp/22 2>&1)" \
 	'*lacks tcp/22; first add the port to Kubernetes Service default/web*'
 # kubectl apply would merge the two ports that have one number.
@@ -98,6 +105,9 @@ ok 'other classes stay untouched' is "$(kc get service foreign classless -o json
 served_service cluster web "$joins"' | .spec.externalTrafficPolicy = "Cluster"'
 ok 'the policy Cluster is served' soon web client 198.51.100.81:80 /
 ok '... with a warning' soon described cluster "do not see the clients' addresses"
+kc patch service sticky -p '{"spec": {"type": "ClusterIP"}}' >/dev/null
+has_no_condition() { is "$(kc get service "$1" -o json | jq -c '.status.conditions // []')" '[]'; }
+ok 'a Service that leaves edge loses its condition' soon has_no_condition sticky
 
 writes() { kc get --raw /metrics | awk '/^apiserver_request_total.*resource="(services|events)".*verb="(PATCH|POST)"/ && !/events.k8s.io/ { n += $NF } END { print n }'; }
 is_idle() { local before; before=$(writes) && sleep 15 && is "$(writes)" "$before"; }

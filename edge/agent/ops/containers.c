@@ -210,7 +210,7 @@ static void update_node_ports(struct sync *s, struct own_backend *o,
 	b.is_draining = b.container.is_stopping == before.container.is_stopping
 				? before.is_draining
 				: b.container.is_stopping;
-	if (before.label_weight && !en->is_kept)
+	if (before.label_weight == declared->weight && !en->is_kept)
 		agent_weight_set(&b, before.weight);
 	b.token = before.token;
 	b.weight_order = before.weight_order;

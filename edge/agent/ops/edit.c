@@ -156,7 +156,9 @@ void agent_backend_edit(struct agent *a, const struct agent_backend_edit *edit,
 			 edit->weight ? "weight" : "settings", agent_own_file(n.own));
 	else
 		snprintf(text, sizeof(text), "backend %s %s%s", n.key, what,
-			 b.container.engine ? " until its label edge.weight changes" : "");
+			 n.own->tie ? " until its pods or its annotation edge.weight change"
+			 : b.container.engine ? " until its label edge.weight changes"
+					      : "");
 	agent_change_put(&c, &(struct model_declared){MODEL_KIND_BACKEND, .backend = b});
 	agent_commit(&c, text);
 }

@@ -116,6 +116,9 @@ static void test_service_when_declared_then_a_reason_and_addresses(void **state)
 		{",'namespace':'lab','annotations':{'edge.service':'open,web'}", "", "NotAllowed",
 		 0},
 		{",'name':'missing'", "", "NoEdgeService", 0},
+		{",'annotations':{'edge.service':'missing,web'}", "", "NoEdgeService", 1},
+		{",'annotations':{'edge.service':''}", "", "Served", 1},
+		{"", ",'loadBalancerSourceRanges':['0.0.0.0/0']", "Served", 1},
 		{"", ",'loadBalancerSourceRanges':['10.0.0.0/8']", "SourceRangesNotEnforced", 0},
 		{",'annotations':{'service.beta.kubernetes.io/load-balancer-source-ranges':'::/0'}",
 		 "", "SourceRangesNotEnforced", 0},
@@ -186,6 +189,24 @@ static void test_pods_when_in_two_slices_then_weight_and_state(void **state)
 	}
 }
 
+static void test_pods_when_kube_proxy_keeps_refusing_then_a_problem(void **state)
+{
+	const struct ip_addr address[KUBE_FAMILIES] = {
+		ip_from_bytes(AF_INET, (const uint8_t[]){10, 0, 0, 5})};
+	struct kube_cluster c = begin("", "");
+	struct container_report report = {0};
+
+	(void)state;
+	put_slice(&c, "a", POD(1, ""));
+	assert_string_equal(reported(&c).problem, "");
+	c.services->pods[0].ready_ms = 1000;
+	c.services->pods[0].asked_ms = 20000;
+	assert_int_equal(kube_cluster_report(&c, address, &report), 0);
+	assert_non_null(strstr(report.entry[0].problem, "kube-proxy does not serve"));
+	free(report.entry);
+	kube_cluster_free(&c);
+}
+
 static void test_list_when_it_ends_then_what_it_lacks_is_gone(void **state)
 {
 	struct kube_cluster c = begin("", "");
@@ -234,6 +255,7 @@ int main(void)
 		cmocka_unit_test(test_service_when_declared_then_a_reason_and_addresses),
 		cmocka_unit_test(test_service_when_of_another_class_or_type_then_ignored),
 		cmocka_unit_test(test_pods_when_in_two_slices_then_weight_and_state),
+		cmocka_unit_test(test_pods_when_kube_proxy_keeps_refusing_then_a_problem),
 		cmocka_unit_test(test_list_when_it_ends_then_what_it_lacks_is_gone),
 		cmocka_unit_test(
 			test_ports_when_one_number_has_two_protocols_then_each_has_its_node_port),

@@ -18,7 +18,7 @@ app.kubernetes.io/component: {{ last . }}
 {{- end }}
 
 {{- define "edge.nodeSelector" -}}
-{{ merge (dict "kubernetes.io/os" "linux") .Values.nodeSelector | toJson }}
+{{ merge (dict "kubernetes.io/os" "linux") (.Values.nodeSelector | default dict) | toJson }}
 {{- end }}
 
 {{- /* Takes Exists or DoesNotExist. */}}

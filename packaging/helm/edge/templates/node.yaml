@@ -53,7 +53,7 @@ spec:
             - {name: KUBERNETES_PREFIX, value: {{ .Values.namePrefix | default $region | quote }}}
             - {name: KUBERNETES_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: KUBERNETES_ADDRESSES, valueFrom: {fieldRef: {fieldPath: status.hostIPs}}}
-          resources: {{ toJson .Values.resources.edge }}
+          resources: {{ (.Values.resources).edge | default dict | toJson }}
           volumeMounts:
             {{- include "edge.mounts" . | nindent 12 }}
             - {name: token, mountPath: /run/secrets, readOnly: true}
@@ -65,7 +65,7 @@ spec:
             exec: {command: [edgectl, doctor, --ready]}
             periodSeconds: 5
             timeoutSeconds: 5
-          resources: {{ toJson .Values.resources.edge }}
+          resources: {{ (.Values.resources).edge | default dict | toJson }}
           volumeMounts: {{- include "edge.mounts" . | nindent 12 }}
         - name: edgekube
           {{- include "edge.container" (list . list) | nindent 10 }}
@@ -75,7 +75,7 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 1
-          resources: {{ toJson .Values.resources.edgekube }}
+          resources: {{ (.Values.resources).edgekube | default dict | toJson }}
           volumeMounts:
             - {name: sockets, mountPath: /run/edge, readOnly: true}
             - {name: tmp, mountPath: /tmp}

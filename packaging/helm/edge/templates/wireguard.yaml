@@ -22,7 +22,7 @@ spec:
         - name: wireguard
           {{- include "edge.container" (list (dict "Values" (dict "image" .Values.wireguardImage)) (list "NET_ADMIN")) | nindent 10 }}
           args: [wireguard]
-          resources: {{ toJson .Values.resources.wireguard }}
+          resources: {{ (.Values.resources).wireguard | default dict | toJson }}
           volumeMounts:
             - {name: wireguard, mountPath: /run/wireguard}
             - {name: tun, mountPath: /dev/net}
