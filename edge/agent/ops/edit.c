@@ -69,9 +69,12 @@ static void order_weight(struct agent *a, const struct agent_named *n,
 		return;
 	}
 	agent_change_weight(&c, n, edit->weight);
-	snprintf(text, sizeof(text), "backend %s/%s gets weight %u (was %u)%s", n->node, n->key,
-		 edit->weight, n->other->backend.weight,
-		 owner->state == GOSSIP_ALIVE ? "" : " when its node is back");
+	snprintf(text, sizeof(text), "backend %.32s/%.100s gets weight %u (was %u)%s%s", n->node,
+		 n->key, edit->weight, n->other->backend.weight,
+		 owner->state == GOSSIP_ALIVE ? "" : " when its node is back",
+		 route_backend_model(n->other).is_from_file
+			 ? " until its node reads services.d again"
+			 : "");
 	agent_commit(&c, text);
 }
 
