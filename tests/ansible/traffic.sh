@@ -1,8 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Traffic during a run of the playbook, for the lab of fleet.sh. Each region's client sends new UDP and TCP flows, and keeps others open.
-# Two controls bypass the VIP with the same traffic: from the client straight to a worker, and from the edge through its tunnel to
-# that worker. Loss there means that the machine is too busy for this test.
+# Two controls bypass the VIP with the same traffic: from the router straight to a worker, and from the edge through its tunnel to
+# that worker. Loss there means that the machine is too busy for this test. The first control does not use the client's address,
+# because a worker of 6c5eb43 can break a direct connection when a flow through the VIP gets the same source port.
 PATHS=(direct tunnel vip)
 FLOWS_PER_S=10 OPEN_FLOWS=10
 
@@ -35,7 +36,7 @@ start_traffic() {
 	for region in "${LAB_REGIONS[@]}"; do
 		for path in "${PATHS[@]}"; do
 			case $path in
-			direct) from=c-$region address=$(lab_addr4 "$region-2") ;;
+			direct) from=r-$region address=$(lab_addr4 "$region-2") ;;
 			tunnel) from=$region-1 address=$(on "$region-2" sed -n 's/^address = //p' /etc/edge/edge.conf) ;;
 			vip) from=c-$region address=$VIP ;;
 			esac
