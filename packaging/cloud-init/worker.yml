@@ -14,7 +14,7 @@ runcmd:
     set -e
     curl --fail --silent --show-error --location --retry 5 --output /run/edge.deb 'PACKAGE_URL'
     echo 'PACKAGE_SHA256  /run/edge.deb' | sha256sum --check
-    DEBIAN_FRONTEND=noninteractive apt-get -y -o DPkg::Lock::Timeout=300 install /run/edge.deb
+    DEBIAN_FRONTEND=noninteractive apt-get -y -o DPkg::Lock::Timeout=300 install --no-install-recommends /run/edge.deb
 
     # This asks the kernel for the machine's main address, and sends no packet.
     address=$(ip -o route get 192.0.2.1 | sed 's/.* src \([^ ]*\).*/\1/')

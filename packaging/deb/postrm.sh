@@ -9,6 +9,8 @@ purge)
 	# If the tarball has replaced the package, the node is the tarball's.
 	if has_tarball; then
 		echo 'edge: the configuration and the state stay, because the installation in /usr/local uses them' >&2
+		# deb-systemd-helper would also delete the links that now enable the tarball's units.
+		find /var/lib/systemd -path '*/deb-systemd-helper-enabled/*' \( -name 'edgefwd.service*' -o -name 'edged.service*' \) -delete
 		exit 0
 	fi
 	deb-systemd-helper purge edgefwd.service edged.service >/dev/null

@@ -26,7 +26,7 @@ for arch in amd64 arm64; do
 	package=("$root"/root/edge_*_"$arch".deb)
 	if [ $arch = "$(dpkg --print-architecture)" ]; then
 		apt update
-		apt install --download-only "${package[0]#"$root"}"
+		apt install --download-only --no-install-recommends "${package[0]#"$root"}"
 	else
 		mkdir -p "$root/root/$arch/lists/partial"
 		foreign=(-o "APT::Architecture=$arch" -o "APT::Architectures=$arch" -o "Dir::State=/root/$arch" -o "Dir::Cache=/root/$arch"

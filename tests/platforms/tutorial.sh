@@ -39,7 +39,7 @@ follow_guide() { # MACHINE TEXT
 }
 install_needs() { # MACHINE: the second column of the guide's table
 	# shellcheck disable=SC2046 # names of packages
-	on "$1" apt-get install -y $(awk -F' [|] ' '/^[|] `(ip|lib)/ { gsub("`", "", $2); print $2 }' $GUIDE)
+	on "$1" apt-get install -y --no-install-recommends $(awk -F' [|] ' '/^[|] `(ip|lib)/ { gsub("`", "", $2); print $2 }' $GUIDE)
 }
 install_tarball() { # MACHINE
 	ok '... unpacks the tarball' follow_guide "$1" 'tar -xf'

@@ -27,11 +27,13 @@
     - name: Install the package
       ansible.builtin.apt:
         deb: "{{ _edge_folder.path }}/edge.deb"
+        install_recommends: false  # Debian 12's wireguard-tools recommends a kernel
       when: _edge_format == 'deb'
 
     - name: Install what the tarball needs
       ansible.builtin.package:
         name: "{{ _edge_tarball_needs[family] }}"
+        install_recommends: "{{ false if _edge_is_debian else omit }}"
       vars:
         family: "{{ ansible_facts.pkg_mgr[:3] }}"
       when: _edge_format == 'tarball' and family in _edge_tarball_needs
