@@ -75,9 +75,10 @@ struct dp_hop {
 	__u32 slot;
 	__be16 cport_be; /* client's port as the application sees it */
 	__be16 bport_be;
-	__u32 node_idx;	   /* not here but there; 0 = here */
-	__u32 reason;	   /* counted instead of delivered_*; 0 = that */
-	__u32 is_direct;   /* to this machine's own address (dp_direct.h) */
+	__u32 node_idx;	     /* not here but there; 0 = here */
+	__u32 reason;	     /* counted instead of delivered_*; 0 = that */
+	__u32 is_direct;     /* to this machine's own address (dp_direct.h) */
+	__u32 is_port_taken; /* 1: the backend has another connection from the client's port */
 	__u32 is_restored; /* the reverse entry had been evicted, with its record of the SYN-ACK */
 	__u32 origin;	   /* the address that began an outbound flow, 0 = the client began it */
 };

@@ -192,8 +192,8 @@ __noinline int dp_rev_continues(const struct dp_flow_rev *fresh, const struct dp
 }
 
 /* Claims a reverse key for a new flow; hop.cport_be says which. Nobody's key first, then that of a flow that is over.
- * `is_port_taken` skips the client's own port. Returns 0 or the reason to drop. */
-static __noinline enum dp_reason dp_rev_claim(struct dp_work *w, __u32 is_port_taken)
+ * Returns 0 or the reason to drop. The verifier of Linux 6.1 loses track of `try` if the loop skips an attempt. */
+static __noinline enum dp_reason dp_rev_claim(struct dp_work *w)
 {
 	struct dp_local *l = dp_local_get(w->hop.slot);
 	__u32 proto = w->pkt.l4_proto;
@@ -204,9 +204,8 @@ static __noinline enum dp_reason dp_rev_claim(struct dp_work *w, __u32 is_port_t
 		enum dp_stand over = try < DP_PORT_TRIES ? DP_STAND_NOT : DP_STAND_OVER;
 		struct dp_flow_rev *r;
 
-		if (!try && is_port_taken)
-			continue;
-		w->hop.cport_be = dp_shift_port(w->pkt.sport_be, try % DP_PORT_TRIES);
+		w->hop.cport_be =
+			dp_shift_port(w->pkt.sport_be, try % DP_PORT_TRIES + w->hop.is_port_taken);
 		dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
 		dp_rev_fill(&w->rev, w, l->use_count);
 		r = dp_rev_assured(&w->rev_key);
@@ -268,7 +267,7 @@ static __always_inline enum dp_reason dp_flow_slot(struct dp_work *w)
 	return dp_local_is_family(l, w->pkt.family) ? 0 : DP_R_FAMILY_MISMATCH;
 }
 
-static __always_inline enum dp_reason dp_flow_new(struct dp_work *w, __u32 is_port_taken)
+static __always_inline enum dp_reason dp_flow_new(struct dp_work *w)
 {
 	struct dp_local *l = dp_local_get(w->hop.slot);
 	enum dp_reason rc;
@@ -278,7 +277,7 @@ static __always_inline enum dp_reason dp_flow_new(struct dp_work *w, __u32 is_po
 	if (dp_is_syn(&w->pkt) && dp_room_bars_syn(&w->fwd_key))
 		return DP_R_FLOW_TABLE_FULL;
 	w->hop.bport_be = dp_backend_port(&w->pkt, l);
-	rc = dp_rev_claim(w, is_port_taken);
+	rc = dp_rev_claim(w);
 	if (rc)
 		return rc;
 	dp_bport_note(&w->pkt, l, &w->hop);

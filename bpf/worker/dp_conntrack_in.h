@@ -121,7 +121,8 @@ static __always_inline enum dp_step dp_flow_begin(struct __sk_buff *skb, struct 
 		out = dp_handover();
 	if (out != DP_GO)
 		return out;
-	rc = dp_flow_new(w, dp_is_syn(&w->pkt) && dp_socket_is_foreign(skb, w));
+	w->hop.is_port_taken = dp_is_syn(&w->pkt) && dp_socket_is_foreign(skb);
+	rc = dp_flow_new(w);
 	if (rc == DP_R_FLOW_TABLE_FULL)
 		(void)dp_room_refuse();
 	if (rc)

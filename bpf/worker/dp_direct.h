@@ -45,7 +45,8 @@ static __always_inline int dp_direct_keep(struct dp_work *w, struct dp_flow_fwd 
 /* A first packet. Not 0: it has another client port from now on. */
 static __always_inline int dp_direct_begin(struct dp_work *w, __u32 *mark)
 {
-	if (dp_rev_claim(w, 0))
+	w->hop.is_port_taken = 0;
+	if (dp_rev_claim(w))
 		return 0; /* all are in use: the answer may go astray, as without this */
 	dp_client_unnote(w);
 	if (w->hop.cport_be == w->pkt.sport_be)

@@ -108,8 +108,9 @@ static __always_inline __u32 dp_socket_first_look(struct __sk_buff *skb, const s
 /* Does the backend in hop.slot have another connection from the address and port of the SYN dp_work.pkt? The flow table cannot
  * tell, because it lacks the direct connections that are idle or older than the backend's first flow. */
 /* Work: reads pkt; changes hop, rev_key. */
-__noinline int dp_socket_is_foreign(struct __sk_buff *skb, struct dp_work *w)
+__noinline int dp_socket_is_foreign(struct __sk_buff *skb)
 {
+	struct dp_work *w = dp_work_get();
 	struct dp_local *l = w ? dp_local_get(w->hop.slot) : 0;
 	struct bpf_sock_tuple t __attribute__((aligned(8)));
 	struct dp_flow_rev *r;
