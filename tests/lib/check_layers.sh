@@ -85,7 +85,7 @@ may cmd/rpc             'cmd/rpc/|edge/(base|model|history|route|health)/|gossip
 may cmd/mesh            'cmd/mesh/|edge/(base|model|agent)/|gossip/|bpf/abi/dp_invite_abi'
 may cmd/control         'cmd/(control|rpc|mesh)/|edge/(base|model|route|plan|maps|health|agent)/|edge/(ipc/protocol|os/run)\.h|gossip/|store/|bpf/abi/'
 may cmd/files           'cmd/(rpc|files)/|edge/(base|model|route|health)/|gossip/base/|bpf/abi/dp_abi'
-may cmd/edgectl         'cmd/(rpc|edgectl|files|mesh)/|cmd/config/(conf|floating_hook|machine)\.h|edge/(base|os|ipc|maps)/|gossip/os/|edge/health/(listener|host_addresses)\.h|edge/model/(ports|share)\.h|edge/forwarder/(wireguard/mesh_device|loader/kernel|wanted/facts)\.h|gossip/crypto/seal\.h|bpf/abi/'
+may cmd/edgectl         'cmd/(rpc|edgectl|files|mesh)/|cmd/config/(conf|floating_hook|machine)\.h|edge/(base|os|ipc|maps)/|gossip/os/|gossip/base/hash\.h|edge/health/(listener|host_addresses)\.h|edge/model/(ports|share)\.h|edge/forwarder/(wireguard/mesh_device|loader/kernel|wanted/facts)\.h|gossip/crypto/seal\.h|bpf/abi/'
 may cmd/discovery       'cmd/(rpc|discovery)/|edge/(base|model)/|gossip/(base|os)/'
 may cmd/kube            'cmd/(rpc|discovery|kube)/|cmd/labels/labels\.h|cmd/config/conf\.h|edge/(base|model)/|edge/os/udp_connect\.h|gossip/base/'
 may cmd/labels          'cmd/(rpc|discovery|labels)/|cmd/config/conf\.h|edge/(base|model)/|edge/health/process_watch\.h'
