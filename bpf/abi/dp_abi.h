@@ -316,11 +316,11 @@ struct dp_local {
 	__u16 range_lo[DP_RANGES_MAX];
 	__u16 range_hi[DP_RANGES_MAX]; /* their last ports */
 	struct dp_port_rule rule[DP_RANGES_MAX];
-	__u32 is_on_trial; /* it has a fault, and gets a few flows that test it */
-	__u16 netns;	   /* 1 + the id of a guest's network namespace, 0 = unknown */
+	__u32 releases_clients; /* hash=source sends it no new flow for the sake of an older one */
+	__u16 netns;		/* 1 + the id of a guest's network namespace, 0 = unknown */
 	__u16 twin; /* 1 + the slot of the same application's other family, if both have max_conns */
 	__u32 veth; /* the host's end of its container's veth pair, 0 = it is tied to no container */
-	__u32 pad;
+	__u32 is_node_port; /* for edgefwd: the host routes its replies before it undoes NAT */
 };
 DP_ASSERT_SIZE(struct dp_local, 256);
 #define DP_LIVE_PROXIED 2u /* its packets get dp_self.proxy_tag */

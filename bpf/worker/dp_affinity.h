@@ -50,10 +50,9 @@ static __always_inline int dp_affinity_is_due(const struct dp_affinity *a)
 	return a->until_s && dp_ago_s(a->until_s) <= 0;
 }
 
-/* A trial must cost a client one flow, and not all that follow it. */
 static __always_inline int dp_slot_binds_clients(const struct dp_local *l)
 {
-	return !l->is_on_trial && !dp_slot_is_dead(l);
+	return !l->releases_clients && !dp_slot_is_dead(l);
 }
 
 /* Does the client have a flow on the entry's backend, and is that backend healthy? A failure

@@ -217,7 +217,7 @@ static void test_affinity_when_backend_is_on_trial_then_it_binds_no_client(void 
 		struct bf *b = begin_source(state, c);
 		struct dp_local l = bf_local(svc_of(c));
 
-		l.is_on_trial = 1;
+		l.releases_clients = 1;
 		bf_set_local(b, svc_of(c), &l);
 		(void)establish(b, c, 40000);
 		assert_int_equal(taker(b, c, 50000), OTHER_PORT);

@@ -182,6 +182,13 @@ static bool has_its_node_ports(const struct own_backend *o)
 	       !model_backend_ports(&o->model, s).has_overflow;
 }
 
+/* A trial must cost a client one flow, and not all that follow it. kube-proxy drops the new flows of pods that are not ready. */
+static bool releases_clients(const struct own_backend *o)
+{
+	return o->is_on_trial ||
+	       (model_is_node_port(&o->model.port_map) && o->model.container.is_stopping);
+}
+
 static struct dp_local local_of(struct own_backend *o, const struct plan_state *plan)
 {
 	const struct own_backend *twin = twin_of(o);
@@ -193,7 +200,8 @@ static struct dp_local local_of(struct own_backend *o, const struct plan_state *
 		.use_count = (uint16_t)DP_TOKEN_USE(o->model.token),
 		.backend_idx = plan_backend_idx(plan, &a->self, o->key),
 		.health_id = (uint32_t)o->health.changed_unix_ms,
-		.is_on_trial = o->is_on_trial,
+		.releases_clients = releases_clients(o),
+		.is_node_port = model_is_node_port(&o->model.port_map),
 		.max_conns = o->model.intake.max_conns,
 		.max_client_conns = o->model.intake.max_client_conns,
 		.twin = twin ? (uint16_t)(1 + DP_TOKEN_SLOT(twin->model.token)) : 0,
@@ -204,7 +212,7 @@ static struct dp_local local_of(struct own_backend *o, const struct plan_state *
 	memcpy(want.addr, o->model.addr.b, sizeof(want.addr));
 	want.live = (o->has_way || o->kept_until_ms) && want.svc_idx &&
 		    !(o->is_process_gone && agent_own_is_host_container(o));
-	if (model_is_node_port(&o->model.port_map) && !has_its_node_ports(o))
+	if (want.is_node_port && !has_its_node_ports(o))
 		want.live = 0;
 	if (want.live && o->model.proxy[0])
 		want.live = DP_LIVE_PROXIED;
