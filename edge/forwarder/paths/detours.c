@@ -18,6 +18,7 @@ static void backend_cb(const struct dp_local *l, void *arg)
 	struct ip_addr addr;
 
 	memcpy(addr.b, l->addr, sizeof(addr.b));
+	in->has_node_ports[!ip_is_v4(&addr)] |= l->live && l->is_node_port;
 	for (size_t i = 0; l->live && !l->ifindex && i < l->range_count && i < DP_RANGES_MAX; i++)
 		keeper_ports_add(&in->ports[!ip_is_v4(&addr)], l->range_lo[i], l->range_hi[i]);
 }

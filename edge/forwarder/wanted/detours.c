@@ -176,6 +176,31 @@ static void add_port_rules(const struct detours *d, struct nl_rule r)
 	}
 }
 
+/* Does the rule reject most clients, as the kill switch of a VPN does? */
+static bool is_kill_switch(const struct detours *d, const struct nl_rule *rule)
+{
+	for (size_t i = 0; rule->table && i < d->in->seen.route_count; i++) {
+		const struct nl_route *r = &d->in->seen.route[i];
+
+		if (r->table == rule->table && r->family == rule->family && is_dead_end(r) &&
+		    r->dst_bits <= KEEPER_WIDE_BITS)
+			return true;
+	}
+	return !rule->table && rule->dst_bits <= KEEPER_WIDE_BITS;
+}
+
+/* The host routes a pod's reply while it still has the pod's port, so this rule also matches traffic between pods. Narrow dead
+ * ends get no such rule: network plugins put each new pod's route inside one, and its detour would be late. */
+static void add_pod_rule(const struct detours *d, struct nl_rule r)
+{
+	if (!d->in->has_node_ports[r.family == AF_INET6] || r.iif[0] || !is_kill_switch(d, &r))
+		return;
+	r.table = KEEPER_DETOUR_TABLE(r.table);
+	r.sport[0] = 1;
+	r.sport[1] = SERVER_PORT_MAX;
+	add_rule(d, r);
+}
+
 /* The kernel puts a new rule last among those of its priority, so priority P - 1 is just before the first rule of priority P.
  * Returns whether a route or rule rejects replies. */
 static bool precede_rules(const struct detours *d, const uint8_t mesh_addr[16])
@@ -205,6 +230,7 @@ static bool precede_rules(const struct detours *d, const uint8_t mesh_addr[16])
 		if (!d->ports->count || (r.table && !add_table(d, r.table, &has_dead_end)))
 			continue;
 		has_dead_end |= !r.table;
+		add_pod_rule(d, r);
 		r.table = KEEPER_DETOUR_TABLE(r.table);
 		add_port_rules(d, r);
 	}

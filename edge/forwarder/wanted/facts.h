@@ -90,6 +90,7 @@ struct keeper_routing {
 	size_t vip_count, vip_room;
 	uint32_t prog_id; /* of dp_detour */
 	bool has_senders;
+	bool has_node_ports[2];
 	bool uses_rules[2]; /* a program has added a rule, or a reply was lost without detours */
 };
 

@@ -207,6 +207,40 @@ static void test_detours_when_a_family_is_ordinary_then_it_gets_no_rule(void **s
 	}
 }
 
+static void test_detours_when_pods_are_behind_a_kill_switch_then_they_get_a_rule(void **state)
+{
+	const struct {
+		uint8_t dst_bits;
+		bool has_node_ports;
+		size_t rules;
+	} cases[] = {{1, true, 1}, {1, false, 0}, {26, true, 0}};
+	struct keeper_if ifs[] = {{MESH}, {UPLINK(2), .is_arp = true}};
+	struct keeper_facts f = {.cfg = &(struct keeper_config){}, .ifs = ifs, .if_count = 2};
+
+	(void)state;
+	for (size_t n = 0; n < 2 * sizeof(cases) / sizeof(cases[0]); n++) {
+		size_t i = n / 2, is_v6 = n % 2, rules = 0;
+		uint8_t family = is_v6 ? AF_INET6 : AF_INET;
+		struct nl_rule rule = {.family = family, .table = RT_TABLE_MAIN, .priority = 32766};
+		struct nl_route route = {family, RTN_BLACKHOLE, RTPROT_BOOT, RT_TABLE_MAIN,
+					 .dst_bits = cases[i].dst_bits};
+		struct keeper_routing in = {
+			.seen = {
+				.rule = &rule, .rule_count = 1, .route = &route, .route_count = 1}};
+		struct snapshot out = {};
+
+		w = (struct keeper_wanted){};
+		in.has_node_ports[is_v6] = cases[i].has_node_ports;
+		keeper_ports_add(&in.ports[is_v6], 30080, 30080);
+		keeper_want_detours(&f, &w, &in, &out);
+		for (const struct nl_rule *r = out.rule; r < out.rule + out.rule_count; r++)
+			rules += !r->iif[0] && r->sport[0] <= 8080 && r->sport[1] >= 8080 &&
+				 r->priority < rule.priority;
+		assert_int_equal(rules, cases[i].rules);
+		snapshot_done(&out);
+	}
+}
+
 static void test_want_when_a_driver_lacks_a_feature_then_tc_does_that_work(void **state)
 {
 	const uint32_t sends = DP_HOST_FABRIC_OUT | DP_HOST_FABRIC_REPLY;
@@ -258,6 +292,8 @@ int main(void)
 		cmocka_unit_test(
 			test_want_when_inner_interfaces_abound_then_listed_bridges_come_first),
 		cmocka_unit_test(test_detours_when_a_family_is_ordinary_then_it_gets_no_rule),
+		cmocka_unit_test(
+			test_detours_when_pods_are_behind_a_kill_switch_then_they_get_a_rule),
 		cmocka_unit_test(test_want_when_a_driver_lacks_a_feature_then_tc_does_that_work),
 		cmocka_unit_test(test_want_when_maps_are_adopted_then_their_mark_stays),
 	};
