@@ -3,7 +3,7 @@
  *
  * Signals   a refusal goes to the ring dp_signal, one per backend in DP_SIGNAL_NS; the rest is counted
  * Forging   only what the backend or this machine itself says counts: at an egress hook a packet that was made here, not
- *           forwarded; on a bridge one that has the backend's address; about a flow of ours
+ *           forwarded; on a bridge or from a node port one that has the backend's address; about a flow of ours
  * Resets    one that answers a SYN to a closed port has the number zero and acknowledges (RFC 9293, 3.10.7.1): no packet
  *           makes a socket that is open answer so
  */
@@ -27,7 +27,10 @@ static __always_inline void dp_signal_send(const struct __sk_buff *skb, const st
 	struct dp_signal *s;
 	__u64 now_ns;
 
-	if (!l || !l->live || !pulse || is_forwarded)
+	if (!l || !l->live || !pulse)
+		return;
+	/* The host forwards a pod's refusal, after NAT has given it the backend's address. */
+	if (is_forwarded && !(l->is_node_port && dp_addr_same(w->pkt.src, l->addr)))
 		return;
 	__sync_fetch_and_add(&pulse->outcomes.refused, 1);
 	dp_outcome_sign(slot, l4_proto, port_be, DP_SIGN_REFUSED);

@@ -38,6 +38,8 @@ static const struct fault_info table[FAULTS] = {
 	    "proxy."),
 	ROW(PARTIAL, SILENT, APPLICATION, "the application leaves many clients unanswered on",
 	    "Check the application on {node}, and its limits."),
+	ROW(NODE_PORT, SILENT, NODE_PORT, "clients get no answer from the pods on",
+	    "Check the pods on {node}, their routes and NetworkPolicies, and the node's firewall."),
 };
 
 const struct fault_info *fault_info(unsigned fault)

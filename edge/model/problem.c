@@ -44,10 +44,10 @@ const char *problem_severity_name(enum problem problem)
 
 const char *problem_hop_name(enum problem_hop hop)
 {
-	static const char *const name[] = {NULL,     "edge",	    "tunnel",
-					   "worker", "application", "way_back"};
+	static const char *const name[] = {NULL,	  "edge",     "tunnel",	  "worker",
+					   "application", "way_back", "node_port"};
 
-	return hop <= PROBLEM_HOP_WAY_BACK ? name[hop] : NULL;
+	return hop <= PROBLEM_HOP_NODE_PORT ? name[hop] : NULL;
 }
 
 /* ---- the list */

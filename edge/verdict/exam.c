@@ -123,6 +123,10 @@ static struct verdict_finding examine_tcp(const struct verdict_port *p,
 	if ((x->has_arrived || is_abandoned) && !sign[DP_SIGN_ACCEPTED] &&
 	    (!sign[DP_SIGN_PROBE_ANSWERED] || (x->is_selective && is_witnessed)))
 		return MEASURED(FAULT_REPLY_LOST);
+	/* Without the socket, a ban of all clients looks like a missing route to them. */
+	if (x->socket != VERDICT_SOCKET_FOUND && x->admits_no_client && is_witnessed &&
+	    !sign[DP_SIGN_ACCEPTED])
+		return p->trial_ms && !sign[DP_SIGN_OPENED] ? UNDECIDED : INFERRED(FAULT_SILENT);
 	if (sign[DP_SIGN_ACCEPTED] || sign[DP_SIGN_PROBE_ANSWERED])
 		return p->fault && p->fault != FAULT_MUTE ? NOTHING : unproven(p);
 	if (!sign[DP_SIGN_PROBE_SENT] || x->drops || has_backlog)

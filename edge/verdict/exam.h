@@ -26,6 +26,7 @@ struct verdict_exam {
 	enum fault route; /* of replies: FAULT_NONE, FAULT_NO_ROUTE or FAULT_BYPASS */
 	bool has_arrived; /* a UDP probe has passed the firewall, or the first SYN has left a half-open socket */
 	bool is_selective; /* a later probe has succeeded, but not the first, which has a known client's address */
+	bool admits_no_client; /* and the probes of all known clients have failed */
 
 	bool is_busy;			/* the estimate of its load shows a queue */
 	uint32_t queued_before, queued; /* in the socket */

@@ -540,6 +540,31 @@ static void test_icmp_when_port_unreachable_then_signal(void **state)
 	}
 }
 
+static void test_refusal_when_forwarded_from_a_node_port_then_signal(void **state)
+{
+	struct bf *b = *state;
+
+	bf_need(b);
+	for (const struct way *w = ways; w->hook != BF_BR_IN; w++) {
+		uint8_t type = w->family == 4 ? 3 : 1, code = w->family == 4 ? 3 : 4;
+		const char *stranger = w->family == 4 ? "172.17.0.3" : "fd17::3";
+		struct dp_local l = bf_local(w->svc);
+
+		l.is_node_port = 1;
+		bf_set_local(b, w->svc, &l);
+		forget(b);
+		request(b, w, IPPROTO_TCP);
+		reply(b, w, IPPROTO_TCP, RST | ACK, 0, 1);
+		expect_one(b, w, DP_SIGNAL_RESET, IPPROTO_TCP);
+		forget(b);
+		request(b, w, IPPROTO_UDP);
+		refuse(b, w, w->hook, stranger, IPPROTO_UDP, type, code, 1);
+		assert_int_equal(signals(b), 0);
+		refuse(b, w, w->hook, w->backend, IPPROTO_UDP, type, code, 1);
+		expect_one(b, w, DP_SIGNAL_PORT, IPPROTO_UDP);
+	}
+}
+
 /* The machine itself has no way to its container. */
 static void test_icmp_when_the_host_has_no_way_then_signal(void **state)
 {
@@ -782,6 +807,8 @@ int main(void)
 		cmocka_unit_test_setup(test_reset_when_it_answers_a_syn_then_signal, bf_setup),
 		cmocka_unit_test_setup(test_reset_when_not_of_a_closed_port_then_none, bf_setup),
 		cmocka_unit_test_setup(test_icmp_when_port_unreachable_then_signal, bf_setup),
+		cmocka_unit_test_setup(test_refusal_when_forwarded_from_a_node_port_then_signal,
+				       bf_setup),
 		cmocka_unit_test_setup(test_icmp_when_the_host_has_no_way_then_signal, bf_setup),
 		cmocka_unit_test_setup(test_icmp_when_anybody_could_have_made_it_then_none,
 				       bf_setup),

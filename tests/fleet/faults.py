@@ -8,6 +8,7 @@ The hop of a fault is the place where the clients' packets stop:
   worker       The request reaches the worker, but not the application's socket.
   application  Nothing listens, or the application does not read or does not answer.
   way_back     The reply is lost between the socket and the client, outside the tunnel.
+  node_port    One of the last three, behind a node port that leaves no trace of which.
 
 Names in braces are the words of a backend; see service.py. No machine has the number
 254. The table lacks two faults that no node can observe: requests that are lost
@@ -49,7 +50,7 @@ class Fault:
     hops: list  # Each of them is a correct answer. Without one, no flow may be lost.
     steps: tuple
     needs: str = ""  # See choices.py.
-    # In these cases, the kernel keeps no trace of the lost reply. The hop "application"
+    # In these cases, the kernel keeps no trace of the cause. The hop "application"
     # is then correct too.
     traceless: str = ""
     outage_s: float = 0  # Without a hop, flows may be lost for this long.
@@ -152,11 +153,18 @@ fault(
     nft(APP, "input", f"iif != lo {REQUEST} tcp flags ack drop"),
     needs="protocol=tcp",
 )
-fault("input-reject", "worker", nft(APP, "input", f"iif != lo {REQUEST} reject"))
+REFUSES = dict(traceless="place=kubernetes")  # A closed port would answer alike.
+fault(
+    "input-reject",
+    "worker",
+    nft(APP, "input", f"iif != lo {REQUEST} reject"),
+    **REFUSES,
+)
 fault(
     "input-prohibit",
     "worker",
     nft(APP, "input", f"{OWN_REQUEST} reject with icmpx admin-prohibited"),
+    **REFUSES,
 )
 fault(
     "input-reset",
@@ -164,6 +172,7 @@ fault(
     nft(APP, "input", f"{OWN_REQUEST} reject with tcp reset"),
     ends=True,
     needs="protocol=tcp",
+    **REFUSES,
 )
 fault("prerouting-drop", "worker", nft(APP, "prerouting", f"{OWN_REQUEST} drop"))
 fault(

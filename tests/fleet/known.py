@@ -8,7 +8,6 @@ from mesh import EDGE
 
 # A case for which `applies` is true may have errors that begin with the `pattern`.
 Known = collections.namedtuple("Known", "text pattern applies")
-CLIENT_ROUTES = "route-blackhole|route-dead-gateway|route-on-link|vpn-split|rp-filter"
 
 
 def has_old_worker(case):
@@ -65,29 +64,11 @@ KNOWN = [
         and any(b.node.name in case.mesh.old for b in case.victims),
     ),
     Known(
-        "status names the hop worker for a fault inside a pod",
-        "promise 15: .* names worker instead|wrong hop: .* worker: .*answers no client",
-        lambda case: case.has("place=kubernetes") and not case.fault.group,
-    ),
-    Known(
-        "a pod that has no route to its clients stays in use for TCP, unreported",
+        "only a check or a readiness probe notices that a pod loses one-way datagrams",
         "promise 1[57]: ",
-        lambda case: case.has(f"place=kubernetes protocol=tcp fault={CLIENT_ROUTES}"),
-    ),
-    Known(
-        "the replies of a pod do not bypass the unreachable routes of its node",
-        "promise (8|12): |false report: |locality: ",
-        lambda case: case.has("place=kubernetes variant=worker-vpn-kill-switch"),
-    ),
-    Known(
-        "the removal of a service ends the connections of pods, even if it is reverted",
-        "promise 12: |locality: ",
-        lambda case: case.has("place=kubernetes fault=guard-restores"),
-    ),
-    Known(
-        "with hash=source, the new flows of a client stay with unready pods",
-        "promise 8: |false report: ",
-        lambda case: case.has("fault=pods-unready hash=source"),
+        lambda case: case.has("place=kubernetes app=one-way check=default")
+        and not (case.fault.group or case.fault.hits_all)
+        and not case.has("fault=app-killed|app-quits second=none|app-killed|drain"),
     ),
 ]
 

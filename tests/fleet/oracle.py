@@ -151,6 +151,11 @@ class Oracle:
                 hops.add("application")
             if fault.hops and fault.traceless and self.has(fault.traceless):
                 hops.add("application")
+        # Behind a node port, only a TCP handshake shows how far the packets get.
+        if self.broken and self.has("place=kubernetes") and not self.case.fault.group:
+            is_udp = "udp" in self.service.protocols
+            if not self.case.fault.hits_all and (is_udp or hops != {"application"}):
+                hops.add("node_port")
         if self.broken and self._may_be_forgotten():
             hops.add("edge")
         # The kernel counts send errors for a whole namespace, which other cases share.

@@ -30,6 +30,7 @@ static void put_exam(FILE *out, const struct verdict_port *p, const struct verdi
 	PUT(x, route);
 	PUT(x, has_arrived);
 	PUT(x, is_selective);
+	PUT(x, admits_no_client);
 	PUT(x, is_busy);
 	PUT(x, queued_before);
 	PUT(x, queued);

@@ -21,6 +21,9 @@
 #define LOOK_MS 500u
 #define REFUSAL_PAUSE_MS 60u /* after a harmless refusal, so that clients cause few inspections */
 #define REFUSAL_SHARE 100u   /* the pause is also so many times as long as the inspection */
+#define ALL_PODS_MS                                                                                \
+	250u /* of refusals without an answer show that a node port has no working pod */
+#define REFUSING_MS 5000u /* an older refusal belongs to another incident */
 
 /* ---- the kernel's view */
 
@@ -86,7 +89,7 @@ static bool is_deaf(const struct own_backend *o)
 {
 	struct listener l;
 
-	if (o->outcomes && o->outcomes->all.answered)
+	if (model_is_node_port(&o->model.port_map) || (o->outcomes && o->outcomes->all.answered))
 		return false;
 	for (size_t i = 0; i < o->port_count; i++)
 		if (inspect(o, &o->port[i], &l) < VERDICT_SOCKET_NONE)
@@ -261,6 +264,7 @@ static void exam_begin(struct own_backend *o, struct own_port *p, uint64_t now_m
 		add_source(x, &r->sibling.client);
 	for (size_t i = 0; i < VERDICT_CLIENTS; i++)
 		add_source(x, &r->past.known[i]);
+	x->client_count = x->count;
 	add_source(x, agent_path_vip(o));
 	add_source(x, &r->sibling.client);
 	add_source(x, &r->silence.asker);
@@ -302,6 +306,8 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	facts.route = reply_route(o, p);
 	facts.has_arrived = x->has_arrived || l.has_half_open;
 	facts.is_selective = has_passed(p) && x->sent > 1;
+	facts.admits_no_client =
+		has_passed(p) && !x->is_ack_sent && x->client_count && x->sent > x->client_count;
 	facts.is_busy = o->load && verdict_load_is_busy(&o->load->estimate);
 	facts.queued_before = before->queued;
 	facts.queued = l.queued;
@@ -389,13 +395,13 @@ void agent_exam_tick(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	}
 }
 
-/* The socket of a container that has just left its bridge cannot be seen, but may still be there. */
+/* The socket of a pod, or of a container that has just left its bridge, cannot be seen, but may still be there. */
 static bool may_listen(const struct own_backend *o, struct own_port *p)
 {
 	struct listener l;
 	enum verdict_socket socket = inspect(o, p, &l);
 
-	return socket == VERDICT_SOCKET_FOUND ||
+	return socket == VERDICT_SOCKET_FOUND || model_is_node_port(&o->model.port_map) ||
 	       (socket == VERDICT_SOCKET_UNKNOWN && p->record.past.visibility == VERDICT_VISIBLE);
 }
 
@@ -433,6 +439,14 @@ void agent_exam_idle(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 		verdict_port_convict(r, found, now_ms);
 }
 
+/* Records a refusal of a node port. One pod's exit must not move the flows of the node's other pods. */
+static bool do_all_pods_refuse(struct own_port *p, uint64_t now_ms)
+{
+	if (p->refusing_ms <= p->record.past.answered_ms || now_ms > p->refusing_ms + REFUSING_MS)
+		p->refusing_ms = now_ms;
+	return now_ms >= p->refusing_ms + ALL_PODS_MS;
+}
+
 void agent_exam_refusal(struct own_backend *o, struct own_port *p, const struct ip_addr *client)
 {
 	uint64_t now_ms = agent_now_ms(o->agent), began_ms = agent_thread_cpu_ms();
@@ -442,6 +456,8 @@ void agent_exam_refusal(struct own_backend *o, struct own_port *p, const struct 
 
 	/* Further refusals must not cancel the examinations that confirm or end the fault. */
 	if (now_ms < p->next_refusal_ms || (p->exam && fault_is_refusal(p->record.fault)))
+		return;
+	if (model_is_node_port(&o->model.port_map) && !do_all_pods_refuse(p, now_ms))
 		return;
 	facts = socket_facts(o, p, &l);
 	p->next_refusal_ms =

@@ -184,6 +184,9 @@ static void update(struct own_backend *o, uint64_t detected_ns, bool has_news)
 	h.cause = (uint8_t)v.cause;
 	if (o->model.proxy[0] && fault_is_refusal(v.fault))
 		v.fault = FAULT_TARGET;
+	if (model_is_node_port(&o->model.port_map) &&
+	    (v.fault == FAULT_SILENT || v.fault == FAULT_BLOCKED))
+		v.fault = FAULT_NODE_PORT;
 	h.fault = (uint8_t)v.fault;
 	h.comparison.is_faulty = v.cause == MODEL_CAUSE_SIGNAL || v.cause == MODEL_CAUSE_SILENT;
 	h.comparison.yield_pct = v.yield_pct;

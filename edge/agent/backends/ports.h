@@ -22,6 +22,7 @@ struct own_port {
 	bool wanted_candidate;	  /* likewise, verdict_wants_candidate() */
 	uint8_t trial_pct;	  /* likewise, verdict_port_trial_pct() */
 	uint64_t next_refusal_ms; /* refusals are ignored until then */
+	uint64_t refusing_ms;	  /* of a node port: its first refusal since its last answer */
 	uint16_t exam_sport;	  /* of the latest examination */
 	uint64_t send_errors;	  /* the host's counter at the start of an examination */
 	uint64_t send_errors_ms;  /* when that was; 0 = never */
@@ -29,7 +30,8 @@ struct own_port {
 		uint64_t began_ms, end_ms;
 		uint64_t silence_ms; /* the start of the silence that it is about */
 		struct ip_addr source[PATH_SOURCES_MAX];
-		uint8_t count, sent; /* of the sources */
+		uint8_t count, sent;  /* of the sources */
+		uint8_t client_count; /* the first sources are clients that deserve an answer */
 		uint32_t seq;
 		bool has_arrived, is_ack_sent, has_looked;
 		bool is_urgent;		    /* one refused probe ends it */

@@ -1,0 +1,18 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# The fleet trial with faults behind Kubernetes node ports, where a worker sees no socket.
+# Alone: it measures how soon clients are served again
+# Long: each fault lasts 16 s
+faults=(
+	app-killed
+	'app-killed,protocol=udp,app=one-way'
+	'app-mute,protocol=udp,rate=busy'
+	'bridge-drop,check=tcp'
+	route-blackhole
+	'vpn-split,family=6'
+	'pods-unready,hash=source,clients=one,app=long'
+	'guard-restores,app=long'
+	'calm-only-protocol-scan,protocol=udp'
+	calm-only-allow-list-drop
+)
+KIND=fleet CASE=${faults[*]/#/place=kubernetes,fault=} exec python3 -B tests/fleet
