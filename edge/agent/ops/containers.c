@@ -21,12 +21,21 @@ struct sync {
 	const struct container_entry *
 		*kept; /* entries whose containers keep what they have, by name */
 	size_t kept_count;
+	struct dormant *dormant;
+	size_t dormant_count;
 	bool is_wanted[DP_LOCAL_MAX]; /* by the slot of a backend's token */
 	size_t refused;
 	struct addition *added; /* the entries that need new backends */
 	size_t added_count, added_room;
 	const char *full_service; /* for which the tables have no room, or NULL */
 	struct err full;
+};
+
+/* An address of an entry whose service is missing, or has no VIP of that family. */
+struct dormant {
+	const char *watch, *service;
+	size_t family;
+	const struct container_entry *entry;
 };
 
 struct addition {
@@ -115,6 +124,24 @@ static void name_node_ports(const struct agent *a, struct model_backend *b,
 	}
 }
 
+static struct model_backend unnamed_backend(const struct sync *s, const struct container_entry *en,
+					    size_t family)
+{
+	struct model_backend b = en->settings;
+
+	b.addr = en->addr[family];
+	b.port = en->port;
+	b.is_portless = !en->port;
+	b.port_map = en->port_map;
+	b.container = en->container;
+	b.container.engine = s->engine->id;
+	if (is_early(en))
+		b.container.health = MODEL_CONTAINER_UNHEALTHY;
+	memcpy(b.service, en->service, sizeof(b.service));
+	memcpy(b.watch, en->watch, sizeof(en->watch));
+	return b;
+}
+
 /* One backend for each family in which the container has an address and the service has a VIP. e says why one is missing. */
 static size_t backends_of(const struct sync *s, const struct container_entry *en,
 			  const struct model_service *service, struct model_backend ret[FAMILIES],
@@ -125,20 +152,9 @@ static size_t backends_of(const struct sync *s, const struct container_entry *en
 	for (size_t i = 0; i < FAMILIES; i++) {
 		struct model_backend *b = &ret[count];
 
-		if (!ip_is_unicast(&en->addr[i]) ||
-		    !model_service_has_family(service, ip_is_v4(&en->addr[i]) ? 4 : 6))
+		if (!ip_is_unicast(&en->addr[i]) || agent_is_dormant(service, &en->addr[i]))
 			continue;
-		*b = en->settings;
-		b->addr = en->addr[i];
-		b->port = en->port;
-		b->is_portless = !en->port;
-		b->port_map = en->port_map;
-		b->container = en->container;
-		b->container.engine = s->engine->id;
-		if (is_early(en))
-			b->container.health = MODEL_CONTAINER_UNHEALTHY;
-		memcpy(b->service, en->service, sizeof(b->service));
-		memcpy(b->watch, en->watch, sizeof(en->watch));
+		*b = unnamed_backend(s, en, i);
 		if (s->engine->is_kubernetes)
 			name_node_ports(s->a, b, service);
 		else
@@ -189,14 +205,15 @@ static void update(struct sync *s, struct own_backend *o, const struct container
 		agent_health_update(o, uv_hrtime());
 }
 
-/* Unlike a container's labels, a Service and its pods change while the backend lives. */
+/* Unlike a container's labels, a Service and its pods change while the backend lives. `service` is NULL for a dormant backend. */
 static void update_node_ports(struct sync *s, struct own_backend *o,
 			      const struct container_entry *en,
 			      const struct model_backend *declared,
 			      const struct model_service *service)
 {
 	const struct model_backend before = o->model;
-	struct model_backend b = en->is_kept ? before : *declared;
+	bool is_kept = en->is_kept || !service;
+	struct model_backend b = is_kept ? before : *declared;
 	uint8_t was[RECORD_VALUE_MAX], is[RECORD_VALUE_MAX];
 	/* kube-proxy does not serve the pods of a waiting entry yet, so only bad news about them applies. */
 	const struct model_backend *pods =
@@ -210,11 +227,12 @@ static void update_node_ports(struct sync *s, struct own_backend *o,
 	b.is_draining = b.container.is_stopping == before.container.is_stopping
 				? before.is_draining
 				: b.container.is_stopping;
-	if (before.label_weight == declared->weight && !en->is_kept)
+	if (before.label_weight == declared->weight && !is_kept)
 		agent_weight_set(&b, before.weight);
 	b.token = before.token;
 	b.weight_order = before.weight_order;
-	model_backend_inherit_check(&b, service);
+	if (service)
+		model_backend_inherit_check(&b, service);
 	len = model_backend_encode(&b, is, sizeof(is));
 	if (len > 0 && len == model_backend_encode(&before, was, sizeof(was)) &&
 	    !memcmp(was, is, (size_t)len))
@@ -253,6 +271,10 @@ static void match_entry(struct sync *s, const struct container_entry *en)
 		else
 			update(s, o, en);
 	}
+	for (size_t i = 0; i < FAMILIES; i++)
+		if (ip_is_unicast(&en->addr[i]) && agent_is_dormant(service, &en->addr[i]))
+			s->dormant[s->dormant_count++] =
+				(struct dormant){en->watch, en->service, i, en};
 	if (en->is_kept && !s->engine->is_kubernetes)
 		s->kept[s->kept_count++] = en;
 }
@@ -270,6 +292,42 @@ static void match_kept(struct sync *s)
 
 		if (en && o->model.container.engine == s->engine->id)
 			update(s, o, *en);
+	}
+}
+
+static int compare_dormant(const void *x, const void *y)
+{
+	const struct dormant *a = x, *b = y;
+
+	if (a->family != b->family)
+		return a->family < b->family ? -1 : 1;
+	return strcmp(a->watch, b->watch) ?: strcmp(a->service, b->service);
+}
+
+/* Backends outlive their service, so that an undo finds their connections open. Their names depend on the service, so they are
+ * found by their process. */
+static void match_dormant(struct sync *s)
+{
+	struct own_backend *o;
+
+	qsort(s->dormant, s->dormant_count, sizeof(*s->dormant), compare_dormant);
+	TAILQ_FOREACH(o, &s->a->backends->own, link)
+	{
+		const struct dormant key = {o->model.watch, o->model.service,
+					    !ip_is_v4(&o->model.addr), NULL};
+		const struct dormant *d =
+			bsearch(&key, s->dormant, s->dormant_count, sizeof(key), compare_dormant);
+		struct model_backend b;
+
+		if (!d || o->model.container.engine != s->engine->id)
+			continue;
+		b = unnamed_backend(s, d->entry, d->family);
+		if (!model_is_placeholder(&b.addr) && !ip_equal(&b.addr, &o->model.addr))
+			continue;
+		if (s->engine->is_kubernetes)
+			update_node_ports(s, o, d->entry, &b, NULL);
+		else
+			update(s, o, d->entry);
 	}
 }
 
@@ -437,6 +495,8 @@ static void add_entry(struct sync *s, const struct container_entry *en)
 	struct err e = {0};
 	size_t count;
 
+	if (s->engine->is_kubernetes && (en->is_kept || en->container.is_stopping))
+		return;
 	if (!service) {
 		err_set(&e, -ENOENT, "label edge.service: there is no service %s yet", en->service);
 		refuse(s, en, e.text);
@@ -451,8 +511,6 @@ static void add_entry(struct sync *s, const struct container_entry *en)
 		err_set(&e, -EINVAL,
 			"it does not listen on an IPv%d address, and service %s has only such VIPs",
 			model_service_has_family(service, 4) ? 4 : 6, en->service);
-	if (s->engine->is_kubernetes && (en->is_kept || en->container.is_stopping))
-		return;
 	for (size_t i = 0; i < count && (!en->is_waiting || is_early(en)); i++)
 		(void)plan_backend(s->a, &x, b[i], &e); /* e keeps a failure */
 	if (x.count && !ARRAY_GROW(&s->added, s->added_count, &s->added_room))
@@ -473,6 +531,7 @@ static void apply_listing(struct sync *s, const struct container_report *report)
 	for (size_t i = 0; i < report->count; i++)
 		match_entry(s, &report->entry[i]);
 	match_kept(s);
+	match_dormant(s);
 	s->refused += !remove_unwanted(s->a, s->engine->id, s->is_wanted);
 	for (size_t i = 0; i < report->count; i++) {
 		const struct container_entry *en = &report->entry[i];
@@ -499,8 +558,12 @@ int agent_containers_report(struct agent *a, const struct container_report *repo
 	if (!s.engine)
 		return err_set(e, -ENOSPC, "more than %d container engines", AGENT_ENGINES_MAX);
 	s.kept = calloc(report->count + 1, sizeof(struct container_entry *));
-	if (!s.kept)
+	s.dormant = calloc(FAMILIES * report->count + 1, sizeof(*s.dormant));
+	if (!s.kept || !s.dormant) {
+		free(s.kept);
+		free(s.dormant);
 		return err_set(e, -ENOMEM, "out of memory");
+	}
 	/* A node that has lost its database would give out the tokens of its lost backends again. */
 	if (report->outcome == CONTAINER_LISTED && agent_awaits_own(a))
 		s.refused = 1;
@@ -510,6 +573,7 @@ int agent_containers_report(struct agent *a, const struct container_report *repo
 		agent_node_ports_reported(a, report->outcome == CONTAINER_LISTED);
 	*ret_problems = &s.engine->problems;
 	free(s.kept);
+	free(s.dormant);
 	free(s.added);
 	*ret_refused = s.refused;
 	return 0;

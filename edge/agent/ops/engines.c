@@ -44,8 +44,15 @@ void agent_engine_add_problem(struct agent_engine *engine, const char *container
 			    PROBLEM_OF(.item = container), "container %s: %s", container, text);
 }
 
+bool agent_is_dormant(const struct model_service *s, const struct ip_addr *addr)
+{
+	return !s || !model_service_has_family(s, ip_is_v4(addr) ? 4 : 6);
+}
+
 bool agent_engine_declares(const struct agent *a, const struct model_backend *b)
 {
+	if (agent_is_dormant(agent_service_find(a, b->service), &b->addr))
+		return false;
 	for (size_t i = 0; i < AGENT_ENGINES_MAX; i++) {
 		const struct agent_engine *engine = &a->ops->engine[i];
 

@@ -20,6 +20,8 @@ struct agent_engine {
 struct agent_engine *agent_engine_note(struct agent *a, const struct container_report *report);
 void agent_engine_add_problem(struct agent_engine *engine, const char *container, const char *text);
 void agent_container_problems(const struct agent *a, struct problem_list *l);
+/* A backend at this address gets no traffic, because its service is NULL or has no VIP of that family. */
+bool agent_is_dormant(const struct model_service *s, const struct ip_addr *addr);
 /* Would the next report restore this backend? */
 bool agent_engine_declares(const struct agent *a, const struct model_backend *b);
 

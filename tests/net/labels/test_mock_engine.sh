@@ -97,9 +97,12 @@ lab_ctl fra-2 service add mapped --vip 198.51.100.11 --port udp/80 --port udp/44
 mock_box pairs $BOX "$(pid one)" 'edge.service=mapped edge.port=80:7,443:8,81:7' | mock_put
 ok "a label maps each port, and overrides the service's mapping" soon has_backends fra-1 pairs '.port_map | join(",")' udp/80:7,udp/443:8,udp/500:7
 ok '... and a port that the service lacks is reported' has_problem fra-2 container_refused '*container pairs: *begins at 81*'
-mock_rm pairs
-ok '... until the container goes' soon has_problem fra-2 container_refused ''
 lab_ctl fra-2 service rm mapped >/dev/null
+ok 'a removed service is reported' soon has_problem fra-2 container_refused '*container pairs: *no service mapped*'
+ok '... and its backend stays for an undo' has_backends fra-2 pairs .service mapped
+mock_rm pairs
+ok '... until the container goes' soon has_backends fra-2 pairs .service ''
+ok '... which ends the problem' has_problem fra-2 container_refused ''
 ok 'the weight has outlasted these reports' has_backends fra-1 one .weight 7
 lab_ctl fra-2 export >"$LAB_DIR/all.edge"
 ok 'export leaves it out' is "$(grep -o '10\.88\.1\.[0-9]*' "$LAB_DIR/all.edge")" 10.88.1.4
