@@ -50,13 +50,17 @@ static void drop_service(struct kube_cluster *c, struct kube_known *k)
 
 static void judge(struct kube_cluster *c, struct kube_known *k)
 {
-	struct kube_status wanted = kube_service_judge(&k->service, c->mesh);
+	/* The status tells a node that has just started what the others have decided. */
+	bool was_served = k->wanted.status.is_served || k->service.status.is_served;
+	struct kube_verdict wanted = kube_service_judge(&k->service, c->mesh, was_served);
 
-	if (kube_status_equal(&wanted, &k->wanted))
-		return;
+	if (!kube_status_equal(&wanted.status, &k->wanted.status)) {
+		k->write_ms = k->pause_ms = k->event_ms = 0;
+		c->has_changed = true;
+	}
+	c->has_changed |=
+		memcmp(wanted.is_excluded, k->wanted.is_excluded, sizeof(wanted.is_excluded)) != 0;
 	k->wanted = wanted;
-	k->write_ms = k->pause_ms = k->event_ms = 0;
-	c->has_changed = true;
 }
 
 static bool has_same_entries(const struct kube_service *a, const struct kube_service *b)
@@ -340,10 +344,29 @@ static bool is_proxy_late(const struct kube_pods *p)
 	return p->ready && !p->is_confirmed && p->asked_ms > p->ready_ms + PROXY_LATE_MS;
 }
 
+static int add_backends(struct listing *l, const struct kube_known *k, size_t family,
+			const struct ip_addr *address)
+{
+	for (size_t i = 0; i < k->service.entry_count; i++) {
+		struct container_entry *en;
+
+		if (k->wanted.is_excluded[i])
+			continue;
+		en = add_entry(l, k);
+		if (!en)
+			return -ENOMEM;
+		*en = k->service.entry[i];
+		en->addr[family] = *address;
+		en->is_kept |= !has_ingress(&k->wanted.status, family);
+		fill_entry(en, &k->pods[family]);
+	}
+	return 0;
+}
+
 static int add_service(struct listing *l, const struct kube_known *k,
 		       const struct ip_addr address[KUBE_FAMILIES])
 {
-	if ((!k->wanted.is_served || k->service.reason) && add_problem(l, k, k->wanted.message))
+	if (k->wanted.is_problem && add_problem(l, k, k->wanted.status.message))
 		return -ENOMEM;
 	if ((is_proxy_late(&k->pods[0]) || is_proxy_late(&k->pods[1])) &&
 	    add_problem(l, k,
@@ -351,21 +374,16 @@ static int add_service(struct listing *l, const struct kube_known *k,
 			"nodePortAddresses, and [kubernetes] address"))
 		return -ENOMEM;
 	for (size_t family = 0; family < KUBE_FAMILIES; family++) {
-		if (!k->pods[family].all || !has_ingress(&k->wanted, family))
+		bool has_address = !ip_is_zero(&address[family]);
+
+		if (!k->pods[family].all || !k->service.has_family[family])
 			continue;
-		if (ip_is_zero(&address[family]))
+		if (!has_address && has_ingress(&k->wanted.status, family))
 			return add_problem(l, k,
 					   "this node has no address of the Service's family; set "
 					   "[kubernetes] address");
-		for (size_t i = 0; i < k->service.entry_count; i++) {
-			struct container_entry *en = add_entry(l, k);
-
-			if (!en)
-				return -ENOMEM;
-			*en = k->service.entry[i];
-			en->addr[family] = address[family];
-			fill_entry(en, &k->pods[family]);
-		}
+		if (has_address && add_backends(l, k, family, &address[family]))
+			return -ENOMEM;
 	}
 	return 0;
 }

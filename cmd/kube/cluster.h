@@ -23,7 +23,7 @@ struct kube_pods {
 
 struct kube_known {
 	struct kube_service service;
-	struct kube_status wanted;
+	struct kube_verdict wanted;
 	struct kube_pods pods[KUBE_FAMILIES];
 	bool is_listed;
 	/* For cmd/kube/publish.c. */

@@ -130,7 +130,8 @@ static void confirm_all(struct follower *f)
 
 	f->is_confirming = false;
 	for (struct kube_known *k = f->cluster.services; k; k = k->hh.next)
-		for (size_t family = 0; k->wanted.is_served && family < KUBE_FAMILIES; family++)
+		for (size_t family = 0; k->wanted.status.is_served && family < KUBE_FAMILIES;
+		     family++)
 			if (k->pods[family].ready && !k->pods[family].is_confirmed &&
 			    !ip_is_zero(&f->address[family]))
 				confirm(f, k, family, end_ms);

@@ -8,8 +8,9 @@
 #include "edge/model/share.h"
 #include "edge/model/ports.h"
 
-struct verdict {
-	struct kube_status status;
+struct judging {
+	struct kube_verdict result;
+	bool is_reachable;	       /* through one of its edge services */
 	bool is_used[MODEL_PORTS_MAX]; /* by the Service's port */
 	const char *joined,
 		*missing; /* one of its edge services that exists, and one that does not */
@@ -48,7 +49,7 @@ static size_t add_address(const struct kube_service *s, const char *text,
 	return 1;
 }
 
-static void judge_addresses(const struct kube_service *s, const json_t *service,
+static bool judge_addresses(const struct kube_service *s, const json_t *service,
 			    struct kube_status *status)
 {
 	size_t found = 0, i;
@@ -65,9 +66,11 @@ static void judge_addresses(const struct kube_service *s, const json_t *service,
 		explain(status, "AddressNotAvailable",
 			"service %s has no IPv%d address; change it, or the Service's ipFamilies",
 			kube_text(service, "name", NULL), s->has_family[0] ? 4 : 6);
+	return found;
 }
 
-static void judge_ports(const struct container_entry *en, const json_t *service, struct verdict *v)
+/* False: the Service cannot serve the ports of the edge service. */
+static bool judge_ports(const struct container_entry *en, const json_t *service, struct judging *v)
 {
 	const struct model_backend b = {
 		.is_portless = true, .port_map = en->port_map, .ports = en->settings.ports};
@@ -86,21 +89,22 @@ static void judge_ports(const struct container_entry *en, const json_t *service,
 	taken = model_backend_ports(&b, &model);
 	/* The annotation that limits the ports may be the one that is wrong. */
 	if (taken.lacking.l4_proto && !en->is_kept)
-		explain(&v->status, "PortMissing",
+		explain(&v->result.status, "PortMissing",
 			"service %s has %s, which this Service lacks; add the port, or choose a "
 			"part with the annotation edge.ports",
 			en->service, model_port_text(&taken.lacking, text));
 	else if (!taken.count && !en->is_kept)
-		explain(&v->status, "PortMissing",
+		explain(&v->result.status, "PortMissing",
 			"annotation edge.ports: service %s has none of these ports", en->service);
 	for (const struct model_port *p = taken.port; p < taken.port + taken.count; p++)
 		for (size_t k = 0; k < MODEL_PORTS_MAX; k++)
 			v->is_used[k] |= en->port_map.pair[k].from == p->ports.lo &&
 					 en->port_map.pair[k].l4_proto == p->l4_proto;
+	return en->is_kept || (taken.count && !taken.lacking.l4_proto);
 }
 
 static void judge_entry(const struct kube_service *s, const struct container_entry *en,
-			const json_t *mesh, struct verdict *v)
+			const json_t *mesh, struct judging *v)
 {
 	const json_t *service = json_object_get(mesh, en->service);
 
@@ -110,74 +114,82 @@ static void judge_entry(const struct kube_service *s, const struct container_ent
 	}
 	v->joined = v->joined ?: en->service;
 	if (s->wants_affinity && strcmp(kube_text(service, "hash", NULL), "source") != 0)
-		explain(&v->status, "AffinityNotEnforced",
+		explain(&v->result.status, "AffinityNotEnforced",
 			"sessionAffinity ClientIP needs the policy hash=source on service %s",
 			en->service);
-	if (json_is_true(json_object_get(service, "is_shadowed")))
-		explain(&v->status, "AddressNotAvailable",
+	if (!judge_ports(en, service, v))
+		v->result.is_excluded[en - s->entry] = true;
+	else if (json_is_true(json_object_get(service, "is_shadowed")))
+		explain(&v->result.status, "AddressNotAvailable",
 			"an older service has the address and port of service %s", en->service);
-	judge_ports(en, service, v);
-	judge_addresses(s, service, &v->status);
+	else
+		v->is_reachable |= judge_addresses(s, service, &v->result.status);
 }
 
-static void explain_missing(struct verdict *v)
+static void explain_missing(struct judging *v)
 {
 	if (v->missing)
-		explain(&v->status, "NoEdgeService",
+		explain(&v->result.status, "NoEdgeService",
 			"the mesh has no service %s; its operator creates it with edgectl service "
 			"add",
 			v->missing);
 }
 
 /* The Service is served, but perhaps not as its owner expects. */
-static void warn(const struct kube_service *s, struct verdict *v)
+static void warn(const struct kube_service *s, struct judging *v)
 {
 	explain_missing(v);
 	if (s->reason)
-		explain(&v->status, s->reason,
+		explain(&v->result.status, s->reason,
 			"%.130s; the backends keep their settings, and no new ones are added",
 			s->message);
 	if (!s->health_port)
-		explain(&v->status, "ClientAddressHidden",
+		explain(&v->result.status, "ClientAddressHidden",
 			"the pods do not see the clients' addresses, and the Service stops 15 s "
 			"after edgekube; "
 			"set externalTrafficPolicy: Local");
 	for (size_t i = 0; i < MODEL_PORTS_MAX && s->ports.pair[i].from; i++)
 		if (!v->is_used[i])
-			explain(&v->status, "PortNotPublished",
+			explain(&v->result.status, "PortNotPublished",
 				"%s/%u is not published, because service %s lacks it%s",
 				model_proto_text((uint8_t)s->ports.pair[i].l4_proto),
 				s->ports.pair[i].from, v->joined,
 				s->entry->settings.ports.lo ? " or edge.ports excludes it" : "");
-	explain(&v->status, "Served", "the pods are backends of service %s%s", v->joined,
+	explain(&v->result.status, "Served", "the pods are backends of service %s%s", v->joined,
 		s->entry_count > 1 ? " and of the others in edge.service" : "");
 }
 
-struct kube_status kube_service_judge(const struct kube_service *s, const json_t *mesh)
+struct kube_verdict kube_service_judge(const struct kube_service *s, const json_t *mesh,
+				       bool was_served)
 {
-	struct verdict v = {0};
+	struct judging v = {0};
+	struct kube_status *status = &v.result.status;
 	char text[IP_TEXT_MAX];
 
 	if (s->has_left)
-		return v.status;
+		return v.result;
 	if (!s->entry_count)
-		explain(&v.status, s->reason, "%s", s->message);
+		explain(status, s->reason, "%s", s->message);
 	for (size_t i = 0; i < s->entry_count; i++)
 		judge_entry(s, &s->entry[i], mesh, &v);
 	if (!v.joined)
 		explain_missing(&v);
 	if (!ip_is_zero(&s->wanted_ip) &&
-	    !ip_is_among(&s->wanted_ip, v.status.ingress, v.status.ingress_count))
-		explain(&v.status, "AddressNotAvailable",
+	    !ip_is_among(&s->wanted_ip, status->ingress, status->ingress_count))
+		explain(status, "AddressNotAvailable",
 			"loadBalancerIP %s is not an address of the edge service",
 			ip_text(&s->wanted_ip, text));
-	v.status.is_served = !v.status.reason[0];
-	if (v.status.is_served)
+	v.result.is_problem = status->reason[0] || s->reason;
+	status->is_served = !status->reason[0] || (was_served && v.is_reachable);
+	/* Backends that no client can reach may stay, so that an undo finds their connections open. */
+	for (size_t i = 0; i < s->entry_count; i++)
+		v.result.is_excluded[i] |= !status->is_served && v.is_reachable;
+	if (status->is_served)
 		warn(s, &v);
 	else
-		v.status.ingress_count = 0;
-	qsort(v.status.ingress, v.status.ingress_count, sizeof(struct ip_addr), compare_addresses);
-	return v.status;
+		status->ingress_count = 0;
+	qsort(status->ingress, status->ingress_count, sizeof(struct ip_addr), compare_addresses);
+	return v.result;
 }
 
 bool kube_status_equal(const struct kube_status *a, const struct kube_status *b)

@@ -110,7 +110,7 @@ static uint64_t delay_ms(const struct kube_known *k)
 {
 	bool has_pods = k->pods[0].all || k->pods[1].all;
 	bool is_doubtful =
-		k->service.status.is_served && !strcmp(k->wanted.reason, "NoEdgeService");
+		k->service.status.is_served && !strcmp(k->wanted.status.reason, "NoEdgeService");
 
 	return k->pause_ms + (is_doubtful ? DOUBT_MS : 0) +
 	       randombytes_uniform(has_pods ? DELAY_MS : IDLE_DELAY_MS);
@@ -118,7 +118,7 @@ static uint64_t delay_ms(const struct kube_known *k)
 
 static bool is_status_due(struct kube_known *k, uint64_t now_ms)
 {
-	if (kube_status_equal(&k->service.status, &k->wanted))
+	if (kube_status_equal(&k->service.status, &k->wanted.status))
 		k->write_ms = 0;
 	else if (!k->write_ms)
 		k->write_ms = now_ms + delay_ms(k);
@@ -136,13 +136,13 @@ static bool is_warning_due(struct kube_known *k, uint64_t now_ms)
 	if (!k->event_ms || is_due)
 		k->event_ms = now_ms + 1000 * (uint64_t)(EVENT_S - time(NULL) % EVENT_S) +
 			      randombytes_uniform(60000);
-	return is_due && strcmp(k->wanted.reason, "Served") != 0;
+	return is_due && strcmp(k->wanted.status.reason, "Served") != 0;
 }
 
 /* Returns what edged has newly refused of a Service that edgekube accepts, or NULL. */
 static const char *new_problem(struct kube_known *k, const json_t *problems)
 {
-	const char *text = k->wanted.is_served && !k->service.reason
+	const char *text = k->wanted.status.is_served && !k->wanted.is_problem
 				   ? kube_text(problems, k->service.entry->container.name, NULL)
 				   : "";
 	uint32_t hash = text[0] ? hash32(text, strlen(text)) : 0, told = k->told_hash;
@@ -169,7 +169,7 @@ int kube_publish(struct kube_cluster *cluster, struct client *c, const json_t *p
 		if (!has_status && !problem && !is_warning_due(k, now_ms))
 			continue;
 		s = k->service;
-		what = k->wanted;
+		what = k->wanted.status;
 		if (problem) {
 			snprintf(what.reason, sizeof(what.reason), "RefusedOnNode");
 			snprintf(what.message, sizeof(what.message), "node %.63s%.130s",

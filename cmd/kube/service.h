@@ -24,6 +24,12 @@ struct kube_status {
 	char reason[32], message[CONTAINER_TEXT_MAX];
 };
 
+struct kube_verdict {
+	struct kube_status status;	       /* that the Service should have */
+	bool is_problem;		       /* `edgectl status` shows its message too */
+	bool is_excluded[LABELS_SERVICES_MAX]; /* by the entry: its backends must go */
+};
+
 struct kube_service {
 	char key[KUBE_KEY_MAX], uid[40], version[KUBE_VERSION_MAX];
 	uint16_t health_port; /* 0 unless externalTrafficPolicy is Local */
@@ -48,8 +54,10 @@ const char *kube_text(const json_t *object, ...) __attribute__((sentinel));
 int kube_service_read(const json_t *object, const struct conf_kubernetes *conf,
 		      struct kube_service *ret_service);
 
-/* The status that the Service should have. `mesh` has the objects of the method service.list, by their names. */
-struct kube_status kube_service_judge(const struct kube_service *s, const json_t *mesh);
+/* `mesh` has the objects of the method service.list, by their names. A Service that does not match them is refused, unless it
+ * `was_served` and one of its edge services can still reach its pods. */
+struct kube_verdict kube_service_judge(const struct kube_service *s, const json_t *mesh,
+				       bool was_served);
 bool kube_status_equal(const struct kube_status *a, const struct kube_status *b);
 
 #endif

@@ -134,12 +134,62 @@ static void test_service_when_declared_then_a_reason_and_addresses(void **state)
 	(void)state;
 	for (size_t i = 0; i < COUNT(row); i++) {
 		struct kube_cluster c = begin(row[i].metadata, row[i].spec);
-		const struct kube_status *got = &c.services->wanted;
+		const struct kube_status *got = &c.services->wanted.status;
 
 		if (strcmp(got->reason, row[i].reason) != 0 ||
 		    got->ingress_count != row[i].addresses || got->is_served != !!row[i].addresses)
 			fail_msg("row %zu: got %s (%s) with %zu addresses", i, got->reason,
 				 got->message, got->ingress_count);
+		kube_cluster_free(&c);
+	}
+}
+
+#define WEB(vip, port) "{'name':'web','vips':['" vip "'],'ports':['" port "']}"
+#define OPEN "{'name':'open','vips':['192.0.2.2'],'ports':['tcp/80']}"
+
+static void test_service_when_its_edge_service_changes_then_backends_stay(void **state)
+{
+	static const struct {
+		const char *metadata, *spec, *mesh, *reason;
+		const char *backend_of; /* "" = no backend stays */
+		bool is_served;
+	} row[] = {
+		{",'annotations':{'edge.service':'open'}", ",'sessionAffinity':'ClientIP'", OPEN,
+		 "AffinityNotEnforced", "open", true},
+		{"", ",'loadBalancerIP':'192.0.2.1'", WEB("192.0.2.9", "tcp/80"),
+		 "AddressNotAvailable", "web", true},
+		{",'annotations':{'edge.service':'web,open'}", "",
+		 WEB("192.0.2.1", "tcp/81") "," OPEN, "PortMissing", "open", true},
+		{"", "", "", "NoEdgeService", "web", false},
+		{"", "", WEB("2001:db8::1", "tcp/80"), "AddressNotAvailable", "web", false},
+		{"", "", WEB("192.0.2.1", "tcp/81"), "PortMissing", "", false},
+		{"", ",'sessionAffinity':'ClientIP'", WEB("192.0.2.1", "tcp/80"),
+		 "AffinityNotEnforced", "", false},
+	};
+	const struct ip_addr address[KUBE_FAMILIES] = {
+		ip_from_bytes(AF_INET, (const uint8_t[]){10, 0, 0, 5})};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(row); i++) {
+		struct kube_cluster c = begin(row[i].metadata, row[i].spec);
+		const struct kube_status *got = &c.services->wanted.status;
+		json_t *mesh = parse("{'services':[%s]}", row[i].mesh);
+		struct container_report report = {0};
+
+		put_slice(&c, "a", POD(1, ""));
+		kube_cluster_count(&c);
+		kube_cluster_set_mesh(&c, mesh);
+		assert_int_equal(kube_cluster_report(&c, address, &report), 0);
+		if (strcmp(got->reason, row[i].reason) != 0 || got->is_served != row[i].is_served ||
+		    report.count != (row[i].backend_of[0] ? 2 : 1))
+			fail_msg("row %zu: got %s with %zu entries", i, got->reason, report.count);
+		assert_string_equal(report.entry[0].problem, got->message);
+		if (row[i].backend_of[0]) {
+			assert_string_equal(report.entry[1].service, row[i].backend_of);
+			assert_int_equal(report.entry[1].is_kept, !row[i].is_served);
+		}
+		free(report.entry);
+		json_decref(mesh);
 		kube_cluster_free(&c);
 	}
 }
@@ -253,6 +303,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_service_when_declared_then_a_reason_and_addresses),
+		cmocka_unit_test(test_service_when_its_edge_service_changes_then_backends_stay),
 		cmocka_unit_test(test_service_when_of_another_class_or_type_then_ignored),
 		cmocka_unit_test(test_pods_when_in_two_slices_then_weight_and_state),
 		cmocka_unit_test(test_pods_when_kube_proxy_keeps_refusing_then_a_problem),
