@@ -25,15 +25,21 @@ json_t *discovery_call(const char *control, const char *method, const struct ctl
 	return json;
 }
 
+json_t *discovery_report_packed(const char *control, const msgpack_sbuffer *items, struct err *e)
+{
+	const struct ctl_args args = {.has = CTL_BIT(items),
+				      .items = {(const uint8_t *)items->data, items->size}};
+
+	return discovery_call(control, CTL_CONTAINERS_METHOD, &args, e);
+}
+
 json_t *discovery_report(const char *control, const struct container_report *report, struct err *e)
 {
-	struct ctl_args args = {.has = CTL_BIT(items)};
 	msgpack_sbuffer items = {0};
 	json_t *result;
 
 	ctl_containers_pack(report, &items);
-	args.items = (struct ctl_value){(const uint8_t *)items.data, items.size};
-	result = discovery_call(control, CTL_CONTAINERS_METHOD, &args, e);
+	result = discovery_report_packed(control, &items, e);
 	msgpack_sbuffer_destroy(&items);
 	return result;
 }

@@ -42,6 +42,8 @@ static void drop_service(struct kube_cluster *c, struct kube_known *k)
 {
 	if (!k)
 		return;
+	if (c->unvisited == k)
+		c->unvisited = k->hh.next;
 	HASH_DEL(c->services, k);
 	free(k->service.entry);
 	free(k);
@@ -56,11 +58,13 @@ static void judge(struct kube_cluster *c, struct kube_known *k)
 
 	if (!kube_status_equal(&wanted.status, &k->wanted.status)) {
 		k->write_ms = k->pause_ms = k->event_ms = 0;
+		k->is_written = false;
 		c->has_changed = true;
 	}
 	c->has_changed |=
 		memcmp(wanted.is_excluded, k->wanted.is_excluded, sizeof(wanted.is_excluded)) != 0;
 	k->wanted = wanted;
+	c->round_ms = 0;
 }
 
 static bool has_same_entries(const struct kube_service *a, const struct kube_service *b)
@@ -111,20 +115,21 @@ static int put_service(struct kube_cluster *c, const json_t *object, bool is_del
 	free(k->service.entry);
 	k->service = s;
 	k->is_listed = true;
+	k->is_written = false;
 	judge(c, k);
 	return 0;
 }
 
 void kube_cluster_set_mesh(struct kube_cluster *c, const json_t *service_list)
 {
-	json_t *service;
-	size_t i;
+	json_t *mesh = kube_mesh_read(service_list);
+	bool is_same = json_equal(mesh, c->mesh);
 
 	json_decref(c->mesh);
-	c->mesh = json_object();
+	c->mesh = mesh;
 	c->needs_mesh = false;
-	json_array_foreach(json_object_get(service_list, "services"), i, service)
-		json_object_set(c->mesh, kube_text(service, "name", NULL), service);
+	if (is_same)
+		return;
 	for (struct kube_known *k = c->services; k; k = k->hh.next)
 		judge(c, k);
 }
@@ -339,7 +344,7 @@ static int add_problem(struct listing *l, const struct kube_known *k, const char
 	return en ? 0 : -ENOMEM;
 }
 
-static bool is_proxy_late(const struct kube_pods *p)
+bool kube_proxy_is_late(const struct kube_pods *p)
 {
 	return p->ready && !p->is_confirmed && p->asked_ms > p->ready_ms + PROXY_LATE_MS;
 }
@@ -368,7 +373,7 @@ static int add_service(struct listing *l, const struct kube_known *k,
 {
 	if (k->wanted.is_problem && add_problem(l, k, k->wanted.status.message))
 		return -ENOMEM;
-	if ((is_proxy_late(&k->pods[0]) || is_proxy_late(&k->pods[1])) &&
+	if ((kube_proxy_is_late(&k->pods[0]) || kube_proxy_is_late(&k->pods[1])) &&
 	    add_problem(l, k,
 			"kube-proxy does not serve its ready pods; check kube-proxy, its "
 			"nodePortAddresses, and [kubernetes] address"))

@@ -30,6 +30,7 @@ struct kube_known {
 	uint64_t write_ms, pause_ms; /* when the status is written; 0 = it is right */
 	uint64_t event_ms;	     /* when its warning is repeated */
 	uint32_t told_hash;	     /* of the last problem of this node that became an event */
+	bool is_written; /* the status of this version; the watch has yet to bring the result */
 	UT_hash_handle hh;
 };
 
@@ -42,6 +43,9 @@ struct kube_cluster {
 	bool has_changed; /* since the caller cleared it */
 	bool needs_mesh;  /* a Service asks for an edge service that `mesh` lacks */
 	bool needs_count; /* the `pods` are outdated */
+	/* cmd/kube/publish.c visits the Services in rounds. */
+	struct kube_known *unvisited; /* the next one of this round, or NULL */
+	uint64_t round_ms;	      /* when the next round is due; 0 after a change */
 };
 
 /* Adds, changes or deletes an object. -EBADMSG, -ENOSPC, -ENOMEM: the cluster is then incomplete. */
@@ -55,6 +59,7 @@ void kube_cluster_count(struct kube_cluster *c); /* updates the `pods` */
 struct kube_known *kube_cluster_find(const struct kube_cluster *c, const char *key);
 void kube_cluster_free(struct kube_cluster *c);
 
+bool kube_proxy_is_late(const struct kube_pods *p); /* the report then has a problem */
 /* One entry for each Service with pods here, edge service and family. The caller frees ret_report->entry. -ENOMEM */
 int kube_cluster_report(const struct kube_cluster *c, const struct ip_addr address[KUBE_FAMILIES],
 			struct container_report *ret_report);

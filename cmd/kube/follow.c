@@ -12,6 +12,7 @@
 #include "cmd/discovery/report.h"
 #include "cmd/kube/publish.h"
 #include "cmd/kube/watch.h"
+#include "cmd/rpc/containers.h"
 #include "edge/base/clock.h"
 #include "edge/base/log.h"
 #include "edge/os/udp_connect.h"
@@ -20,7 +21,7 @@
 #define MESH_MS 3000 /* between two lists of the mesh's services */
 #define MESH_MIN_MS 250
 #define STALE_MS 3000 /* a list or a new watch may take so long before it counts as a failure */
-#define REST_FACTOR 3 /* the pause after a report, in multiples of its duration */
+#define REST_FACTOR 3 /* the pause after a changed report, in multiples of its duration */
 #define REST_MAX_MS 250
 #define WRITE_MS 20 /* between two writes to the API server */
 #define PROXY_ASK_MS 20
@@ -34,8 +35,10 @@ struct follower {
 	struct kube_watch watch[KUBE_KINDS];
 	struct client *api, *proxy;
 	struct ip_addr address[KUBE_FAMILIES];
-	json_t *problems; /* of edged's last answer */
-	bool is_confirming;
+	json_t *problems;     /* of edged's last answer */
+	msgpack_sbuffer list; /* the last complete report, which is repeated until it changes */
+	uint64_t
+		confirm_ms; /* when kube-proxy is asked again; UINT64_MAX = it serves all ready pods */
 	uint64_t current_ms, mesh_ms, reported_ms, rest_until_ms, write_ms;
 	char api_error[CONTAINER_TEXT_MAX], edged_error[CONTAINER_TEXT_MAX],
 		write_error[CONTAINER_TEXT_MAX]; /* the last ones logged */
@@ -63,12 +66,14 @@ static json_t *note_edged(struct follower *f, json_t *result, const struct err *
 static void find_addresses(struct follower *f)
 {
 	const struct conf_kubernetes *c = &f->conf->kube;
+	const struct ip_addr before[KUBE_FAMILIES] = {f->address[0], f->address[1]};
 
 	for (size_t i = 0; i < c->address_count; i++)
 		f->address[!ip_is_v4(&c->address[i])] = c->address[i];
 	for (size_t family = 0; !c->address_count && family < KUBE_FAMILIES; family++)
 		(void)udp_source_towards(&ip_anywhere[family],
 					 &f->address[family]); /* or the last one stays */
+	f->cluster.has_changed |= memcmp(before, f->address, sizeof(before)) != 0;
 }
 
 static void read_mesh(struct follower *f)
@@ -110,25 +115,27 @@ static bool is_served_by_proxy(struct follower *f, const struct kube_service *s,
 static void confirm(struct follower *f, struct kube_known *k, size_t family, uint64_t end_ms)
 {
 	struct kube_pods *p = &k->pods[family];
-	uint64_t now = now_ms();
-	bool is_patient;
+	uint64_t now = now_ms(), pause_ms;
 
 	if (!p->ready_ms)
 		p->ready_ms = now;
-	is_patient = now < p->ready_ms + PROXY_PATIENCE_MS;
-	f->is_confirming |= is_patient || now >= end_ms;
-	if (now >= end_ms || now < p->asked_ms + (is_patient ? PROXY_ASK_MS : 1000))
-		return;
-	p->is_confirmed = is_served_by_proxy(f, &k->service, family);
-	p->asked_ms = now_ms();
-	f->cluster.has_changed |= p->is_confirmed;
+	pause_ms = now < p->ready_ms + PROXY_PATIENCE_MS ? PROXY_ASK_MS : 1000;
+	if (now < end_ms && now >= p->asked_ms + pause_ms) {
+		bool was_late = kube_proxy_is_late(p);
+
+		p->is_confirmed = is_served_by_proxy(f, &k->service, family);
+		p->asked_ms = now_ms();
+		f->cluster.has_changed |= p->is_confirmed || kube_proxy_is_late(p) != was_late;
+	}
+	if (!p->is_confirmed)
+		f->confirm_ms = MIN(f->confirm_ms, p->asked_ms + pause_ms);
 }
 
 static void confirm_all(struct follower *f)
 {
 	uint64_t end_ms = now_ms() + PROXY_ROUND_MS;
 
-	f->is_confirming = false;
+	f->confirm_ms = UINT64_MAX;
 	for (struct kube_known *k = f->cluster.services; k; k = k->hh.next)
 		for (size_t family = 0; k->wanted.status.is_served && family < KUBE_FAMILIES;
 		     family++)
@@ -150,30 +157,49 @@ static void touch(const char *path)
 	close(fd);
 }
 
-static void report(struct follower *f, const char *error)
+static json_t *send_report(struct follower *f, const char *error, struct err *e)
 {
 	struct container_report r = {.is_kubernetes = true,
 				     .socket = "kubernetes",
 				     .outcome = error ? CONTAINER_FAILED : CONTAINER_LISTED};
+	int rc = 0;
+
+	if (error) {
+		snprintf(r.error, sizeof(r.error), "%s", error);
+		return discovery_report(f->conf->control, &r, e);
+	}
+	if (f->cluster.has_changed || !f->list.size) {
+		msgpack_sbuffer_clear(&f->list);
+		rc = kube_cluster_report(&f->cluster, f->address, &r);
+		if (!rc)
+			ctl_containers_pack(&r, &f->list);
+		free(r.entry);
+	}
+	return rc ? NULL : discovery_report_packed(f->conf->control, &f->list, e);
+}
+
+static void report(struct follower *f, const char *error)
+{
 	struct err e = {.text = "out of memory"};
 	uint64_t began_ms = now_ms();
-	json_t *result = NULL;
+	json_t *result = send_report(f, error, &e);
+	json_t *problems = json_object_get(result, "problems");
 
-	snprintf(r.error, sizeof(r.error), "%s", error ?: "");
-	if (error || !kube_cluster_report(&f->cluster, f->address, &r))
-		result = discovery_report(f->conf->control, &r, &e);
-	free(r.entry);
 	f->reported_ms = now_ms();
-	f->rest_until_ms = f->reported_ms +
-			   (result ? MIN(REST_FACTOR * (f->reported_ms - began_ms), REST_MAX_MS)
-				   : REST_MAX_MS);
+	if (!result)
+		f->rest_until_ms = f->reported_ms + REST_MAX_MS;
+	else if (f->cluster.has_changed)
+		f->rest_until_ms = f->reported_ms +
+				   MIN(REST_FACTOR * (f->reported_ms - began_ms), REST_MAX_MS);
 	if (!note_edged(f, result, &e) || error) {
 		json_decref(result);
 		return;
 	}
 	f->cluster.has_changed = false;
+	if (!json_equal(problems, f->problems))
+		f->cluster.round_ms = 0;
 	json_decref(f->problems);
-	f->problems = json_incref(json_object_get(result, "problems"));
+	f->problems = json_incref(problems);
 	json_decref(result);
 	if (f->ready_file)
 		touch(f->ready_file);
@@ -213,7 +239,8 @@ static void follow_locally(void *follower)
 	if (!f->cluster.mesh)
 		return;
 	kube_cluster_count(&f->cluster);
-	confirm_all(f);
+	if (f->cluster.has_changed || now_ms() >= f->confirm_ms)
+		confirm_all(f);
 	if (f->cluster.has_changed || now_ms() >= f->reported_ms + NODE_PORTS_REPORT_MS)
 		report(f, NULL);
 }
@@ -286,7 +313,8 @@ int kube_follow(const struct conf *conf, const char *ready_file, struct err *e)
 		follow_locally(&f);
 		is_busy = publish(&f);
 		is_busy |= is_current(&f) && f.cluster.mesh &&
-			   (f.is_confirming || f.cluster.has_changed || f.cluster.needs_count);
+			   (f.confirm_ms <= now_ms() + PROXY_ASK_MS || f.cluster.has_changed ||
+			    f.cluster.needs_count);
 		client_wait(f.api, is_busy ? PROXY_ASK_MS : STEP_MS);
 	}
 }

@@ -16,6 +16,24 @@ struct judging {
 		*missing; /* one of its edge services that exists, and one that does not */
 };
 
+json_t *kube_mesh_read(const json_t *service_list)
+{
+	static const char *const keys[] = {
+		"name", "vips", "shared_addresses", "ports", "hash", "is_shadowed", NULL};
+	json_t *mesh = json_object(), *service;
+	size_t i;
+
+	json_array_foreach(json_object_get(service_list, "services"), i, service)
+	{
+		json_t *part = json_object();
+
+		for (const char *const *key = keys; *key; key++)
+			json_object_set(part, *key, json_object_get(service, *key));
+		json_object_set_new(mesh, kube_text(service, "name", NULL), part);
+	}
+	return mesh;
+}
+
 /* Keeps the first reason. */
 __attribute__((format(printf, 3, 4))) static void explain(struct kube_status *status,
 							  const char *reason, const char *fmt, ...)

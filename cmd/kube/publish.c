@@ -18,6 +18,7 @@
 #define PAUSE_MIN_MS 2000   /* before the same status is written again */
 #define PAUSE_MAX_MS 600000 /* so nodes that disagree write rarely */
 #define EVENT_S 2700	    /* the API server deletes an event after an hour */
+#define FRESH_S 600	    /* a younger event lasts until the repetition after the next one */
 
 static json_t *time_now(void)
 {
@@ -118,7 +119,7 @@ static uint64_t delay_ms(const struct kube_known *k)
 
 static bool is_status_due(struct kube_known *k, uint64_t now_ms)
 {
-	if (kube_status_equal(&k->service.status, &k->wanted.status))
+	if (k->is_written || kube_status_equal(&k->service.status, &k->wanted.status))
 		k->write_ms = 0;
 	else if (!k->write_ms)
 		k->write_ms = now_ms + delay_ms(k);
@@ -126,16 +127,21 @@ static bool is_status_due(struct kube_known *k, uint64_t now_ms)
 		return false;
 	k->pause_ms = MIN(MAX(2 * k->pause_ms, PAUSE_MIN_MS), PAUSE_MAX_MS);
 	k->write_ms = 0;
+	k->is_written = true;
 	return true;
 }
 
 static bool is_warning_due(struct kube_known *k, uint64_t now_ms)
 {
 	bool is_due = k->event_ms && now_ms >= k->event_ms;
+	time_t fresh_s =
+		k->write_ms || k->is_written ? FRESH_S : 0; /* a status comes with an event */
 
 	if (!k->event_ms || is_due)
-		k->event_ms = now_ms + 1000 * (uint64_t)(EVENT_S - time(NULL) % EVENT_S) +
-			      randombytes_uniform(60000);
+		k->event_ms =
+			now_ms +
+			1000 * (uint64_t)(fresh_s + EVENT_S - (time(NULL) + fresh_s) % EVENT_S) +
+			randombytes_uniform(60000);
 	return is_due && strcmp(k->wanted.status.reason, "Served") != 0;
 }
 
@@ -152,32 +158,62 @@ static const char *new_problem(struct kube_known *k, const json_t *problems)
 }
 
 /* Events change the cluster during a request, so the writes use copies. */
+static int publish_status(struct kube_cluster *cluster, struct client *c, struct kube_known *k,
+			  struct err *e)
+{
+	const struct kube_service s = k->service;
+	const struct kube_status what = k->wanted.status;
+	int rc = write_status(c, &s, &what, e);
+
+	if (!rc)
+		return s.has_left ? 0 : write_event(c, &s, &what, s.version, e);
+	k = kube_cluster_find(cluster, s.key);
+	if (k)
+		k->is_written = false;
+	return rc;
+}
+
+static int publish_warning(const struct kube_cluster *cluster, struct client *c,
+			   const struct kube_known *k, const char *problem, struct err *e)
+{
+	const struct kube_service s = k->service;
+	struct kube_status what = k->wanted.status;
+	char occasion[24];
+
+	snprintf(occasion, sizeof(occasion), "%lld", (long long)(time(NULL) / EVENT_S));
+	if (problem) {
+		snprintf(what.reason, sizeof(what.reason), "RefusedOnNode");
+		snprintf(what.message, sizeof(what.message), "node %.63s%.130s",
+			 cluster->conf->node, problem);
+	}
+	return s.has_left ? 0 : write_event(c, &s, &what, occasion, e);
+}
+
 int kube_publish(struct kube_cluster *cluster, struct client *c, const json_t *problems,
 		 struct err *e)
 {
 	uint64_t now_ms = clock_ms(CLOCK_MONOTONIC);
-	char occasion[24];
 
-	snprintf(occasion, sizeof(occasion), "%lld", (long long)(time(NULL) / EVENT_S));
-	for (struct kube_known *k = cluster->services; k; k = k->hh.next) {
+	if (!cluster->unvisited && now_ms >= cluster->round_ms) {
+		cluster->unvisited = cluster->services;
+		cluster->round_ms = UINT64_MAX;
+	}
+	while (cluster->unvisited) {
+		struct kube_known *k = cluster->unvisited;
 		bool has_status = is_status_due(k, now_ms);
 		const char *problem = has_status ? NULL : new_problem(k, problems);
-		struct kube_service s;
-		struct kube_status what;
 		int rc;
 
-		if (!has_status && !problem && !is_warning_due(k, now_ms))
+		cluster->unvisited = k->hh.next;
+		if (!has_status && !problem && !is_warning_due(k, now_ms)) {
+			cluster->round_ms = MIN(cluster->round_ms, k->event_ms);
+			if (k->write_ms)
+				cluster->round_ms = MIN(cluster->round_ms, k->write_ms);
 			continue;
-		s = k->service;
-		what = k->wanted.status;
-		if (problem) {
-			snprintf(what.reason, sizeof(what.reason), "RefusedOnNode");
-			snprintf(what.message, sizeof(what.message), "node %.63s%.130s",
-				 cluster->conf->node, problem);
 		}
-		rc = has_status ? write_status(c, &s, &what, e) : 0;
-		if (!rc && !s.has_left)
-			rc = write_event(c, &s, &what, has_status ? s.version : occasion, e);
+		cluster->round_ms = 0;
+		rc = has_status ? publish_status(cluster, c, k, e)
+				: publish_warning(cluster, c, k, problem, e);
 		/* Another node was faster, or the Service is gone. */
 		return !rc || rc == -EEXIST || rc == -ENOENT ? 1 : rc;
 	}

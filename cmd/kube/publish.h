@@ -10,6 +10,7 @@
 #include "cmd/kube/cluster.h"
 
 /* Makes the writes of at most one Service. `problems` has what edged has refused, by the name of the entry.
+ * The caller clears cluster->round_ms when they change.
  * 1: there may be more to write | 0 | the error of a request */
 int kube_publish(struct kube_cluster *cluster, struct client *c, const json_t *problems,
 		 struct err *e);

@@ -54,8 +54,9 @@ const char *kube_text(const json_t *object, ...) __attribute__((sentinel));
 int kube_service_read(const json_t *object, const struct conf_kubernetes *conf,
 		      struct kube_service *ret_service);
 
-/* `mesh` has the objects of the method service.list, by their names. A Service that does not match them is refused, unless it
- * `was_served` and one of its edge services can still reach its pods. */
+/* Takes from the result of service.list what a verdict depends on, by the services' names. Returns a new reference. */
+json_t *kube_mesh_read(const json_t *service_list);
+/* A Service that does not match the `mesh` is refused, unless it `was_served` and one of its edge services can still reach its pods. */
 struct kube_verdict kube_service_judge(const struct kube_service *s, const json_t *mesh,
 				       bool was_served);
 bool kube_status_equal(const struct kube_status *a, const struct kube_status *b);
