@@ -298,6 +298,13 @@ static bool is_backend_removal(const struct agent_change_one *one)
 	return one->kind == MODEL_KIND_BACKEND && !one->is;
 }
 
+/* The backend of a Kubernetes Service comes and goes with the node's pods. */
+static bool keeps_drain(const struct agent_changes *c, const struct agent_change_one *one)
+{
+	return c->request->is_automatic && one->was &&
+	       model_is_node_port(&one->was->backend.port_map);
+}
+
 static void remove_orders(struct agent_changes *c)
 {
 	char key[AGENT_ORDER_KEY_MAX];
@@ -306,7 +313,8 @@ static void remove_orders(struct agent_changes *c)
 		if (!is_backend_removal(&c->one[i]))
 			continue;
 		agent_order_key(c->agent->cfg.self.name, c->one[i].key, key);
-		if (agent_fact_get(c->agent, NULL, MODEL_KIND_OVERRIDE, key))
+		if (agent_fact_get(c->agent, NULL, MODEL_KIND_OVERRIDE, key) &&
+		    !keeps_drain(c, &c->one[i]))
 			agent_change(c, MODEL_KIND_OVERRIDE, key, NULL)->if_failed =
 				"its drain could not be cleared";
 		/* A weight order that stays names a token that is no longer in use. */

@@ -146,6 +146,8 @@ static void change_backend(struct agent_changes *c, const struct own_backend *ow
 	const union fact_value *before = agent_fact_find(c->agent, NULL, MODEL_KIND_OVERRIDE, key);
 	bool is_timed = order && order->seconds;
 	bool sets_own = own && own->model.is_draining != !!order && !is_timed;
+	/* The next ready pod ends the drain in the record of a node port. */
+	bool needs_override = !own || model_is_node_port(&own->model.port_map);
 
 	if (sets_own) {
 		struct model_declared d = {.kind = MODEL_KIND_BACKEND, .backend = own->model};
@@ -158,7 +160,7 @@ static void change_backend(struct agent_changes *c, const struct own_backend *ow
 	else if (!order && before)
 		agent_change(c, MODEL_KIND_OVERRIDE, key, NULL)->if_failed =
 			sets_own && !agent_override_stands(c->agent, key) ? "" : NULL;
-	else if (is_timed || (order && (before ? before->override.expires_unix_s : !own)))
+	else if (is_timed || (order && (before ? before->override.expires_unix_s : needs_override)))
 		agent_change_drain(c, key, order);
 }
 
