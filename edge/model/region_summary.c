@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "edge/model/fields.h"
+#include "edge/model/ports.h"
 #include "edge/model/region_summary_bits.h"
 #include "gossip/base/hash.h"
 
@@ -246,6 +247,7 @@ static void pack_way(const struct making *m, struct model_packer *p, const struc
 	const struct model_backend *b = c->b->backend;
 	unsigned comparison_keys = model_comparison_key_count(&c->b->comparison);
 	bool is_checked = b->check.kind != MODEL_CHECK_NONE;
+	bool has_node_ports = model_is_node_port(&b->port_map);
 	uint32_t flags = (uint32_t)c->b->health | (is_checked ? SUMMARY_CHECKED : 0) |
 			 (b->is_draining ? SUMMARY_DRAINING : 0) |
 			 (b->is_portless ? SUMMARY_PORTLESS : 0) |
@@ -253,7 +255,7 @@ static void pack_way(const struct making *m, struct model_packer *p, const struc
 
 	if (b->intake.is_standby)
 		flags |= SUMMARY_STANDBY | SUMMARY_DRAINING | (b->is_draining ? 0 : SUMMARY_READY);
-	msgpack_pack_map(&p->pk, 6u + 2u * (b->ports.lo != 0) + (b->quic_id != 0) +
+	msgpack_pack_map(&p->pk, 6u + 2u * (b->ports.lo != 0) + (b->quic_id != 0) + has_node_ports +
 					 model_load_is_set(&c->b->load) + (comparison_keys != 0));
 	model_pack_key_uint(p, "n", m->number[c->node]);
 	model_pack_key_addr(p, "a", &b->addr);
@@ -267,6 +269,10 @@ static void pack_way(const struct making *m, struct model_packer *p, const struc
 	}
 	if (b->quic_id)
 		model_pack_key_uint(p, "q", b->quic_id);
+	if (has_node_ports) {
+		model_pack_text(p, "np");
+		model_port_map_pack(&p->pk, &b->port_map);
+	}
 	model_load_pack(p, &c->b->load);
 	if (comparison_keys) {
 		model_pack_text(p, "c");

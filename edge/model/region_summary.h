@@ -73,6 +73,7 @@ struct summary_way {
 	struct ip_addr addr;
 	uint16_t port, weight;
 	struct ip_port_range ports;
+	struct model_port_map node_ports; /* of a Kubernetes Service */
 	uint32_t token, quic_id;
 	struct model_load load;
 	struct model_comparison comparison;

@@ -269,7 +269,7 @@ static void check_dependants(struct agent_changes *c)
 			continue;
 		const struct agent_binding was = {b, &s->was->service}, is = {b, &s->is->service};
 
-		/* A container's backend goes with the last VIP of its family. */
+		/* A container's backend is dormant without a VIP of its family. */
 		if (b->container.engine &&
 		    !model_service_has_family(is.service, ip_is_v4(&b->addr) ? 4 : 6))
 			continue;

@@ -264,7 +264,7 @@ static void find_move(const struct agent_changes *c, struct agent_change_one *on
 
 	route_walk_begin(&walk, w->routes, &w->view, one->key);
 	while (!one->warning.code && (b = route_walk_next(&walk))) {
-		const struct model_backend model = route_backend_model(b);
+		const struct model_backend model = agent_regions_backend(c->agent, b);
 		const struct route_node *n = &w->node[b->node_idx];
 
 		if (agent_change_find_backend(c, n, route_backend_key(b, key)))

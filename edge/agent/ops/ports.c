@@ -80,6 +80,7 @@ int agent_ports_check(const char *node, struct agent_binding was, struct agent_b
 	struct model_ports before = model_backend_ports(was.backend, was.service);
 	struct model_ports after = model_backend_ports(is.backend, is.service);
 	struct model_port_move m = model_ports_compare(&before, &after);
+	const char *name = is.backend->container.name; /* a region's summary lacks it */
 	char key[MODEL_KEY_MAX];
 
 	(void)model_backend_key(is.backend, key);
@@ -87,9 +88,9 @@ int agent_ports_check(const char *node, struct agent_binding was, struct agent_b
 		return err_set(
 			e, -EXDEV,
 			"backend %s/%s gets no traffic, because it lacks %s; first add the port "
-			"to Kubernetes Service %s",
+			"to %s%s",
 			node, key, model_port_text(&after.lacking, (char[24]){0}),
-			is.backend->container.name);
+			name[0] ? "Kubernetes Service " : "its Kubernetes Service", name);
 	if (after.has_overflow && !before.has_overflow)
 		return err_set(
 			e, -EXDEV,
@@ -116,7 +117,8 @@ int agent_move_check(const struct agent_changes *c, const struct route_node *own
 
 	/* The history does not tell whether a container has started since the change. */
 	if (!agent_ports_check(owner->node.name, was, is, &move) ||
-	    (c->is_former_state && !is.backend->container.engine))
+	    (c->is_former_state && !is.backend->container.engine &&
+	     !model_is_node_port(&is.backend->port_map)))
 		return 0;
 	if (c->type > HISTORY_FILES && !model_backend_key(is.backend, key) &&
 	    history_backend_origin(&c->agent->ops->history, &owner->id, key, &value) &&

@@ -265,6 +265,29 @@ static void add_way(struct agent *a, struct world *w, const struct agent_region 
 	w->view.backend_count++;
 }
 
+static const struct summary_way *find_way(const struct summary *s, const struct node_id *node,
+					  uint32_t token)
+{
+	for (size_t i = 0; s && i < s->way_count; i++)
+		if (s->way[i].token == token && !node_id_cmp(&s->node[s->way[i].node].id, node))
+			return &s->way[i];
+	return NULL;
+}
+
+struct model_backend agent_regions_backend(const struct agent *a, const struct route_backend *b)
+{
+	const struct route_node *n = &a->world->node[b->node_idx];
+	struct model_backend model = route_backend_model(b);
+	const struct summary_way *way = NULL;
+
+	for (size_t i = 0; n->is_summary && model.is_portless && i < a->regions->count; i++)
+		if (!strcmp(a->regions->r[i]->name, n->node.region))
+			way = find_way(a->regions->r[i]->summary, &n->id, model.token);
+	if (way)
+		model.port_map = way->node_ports;
+	return model;
+}
+
 /* Of services of which more is there than is named. */
 static int fill_capacity(const struct agent *a, struct world *w)
 {

@@ -44,6 +44,8 @@ void agent_regions_again(struct agent *a);
 /* The node of another region that a name or an id is for, with what a summary tells of it.
  * The node is headless while its region is unheard. */
 bool agent_regions_find(const struct agent *a, const char *name, struct gossip_member *ret_member);
+/* Like route_backend_model(), but a backend from a summary also has its node ports. */
+struct model_backend agent_regions_backend(const struct agent *a, const struct route_backend *b);
 
 /* ---- regions_status.c */
 /* is_local: those that only this node can see, else those that its whole region finds. */

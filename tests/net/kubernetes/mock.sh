@@ -7,10 +7,8 @@ mock_certificate() { # FILE
 		-keyout "$1" -out "$1" 2>/dev/null
 }
 mock_fault() { echo "$1" >"$LAB_DIR/fault.new" && mv "$LAB_DIR/fault.new" "$LAB_DIR/fault"; } # NAME
-mock_up() {                                                                                 # SERVICES ENDPOINTS
-	lab_up
-	lab_region fra
-	lab_node fra-1 fra
+# Starts the API server, and configures the node for it.
+mock_api() { # [SERVICES ENDPOINTS]
 	mock_certificate "$LAB_DIR/api.pem"
 	cp "$LAB_DIR/api.pem" "$LAB_DIR/ca.pem"
 	echo first >"$LAB_DIR/token"
@@ -20,6 +18,12 @@ mock_up() {                                                                     
 	printf -v 'LAB_EXTRA[fra-1]' '[kubernetes]\nallow = default/web\nnode = here\napi = https://127.0.0.1:6443\ntoken_file = %s\nca_file = %s\n' \
 		"$LAB_DIR/token" "$LAB_DIR/ca.pem"
 	lab_app api fra-1 python3 -B tests/net/kubernetes/mock_api.py "$LAB_DIR" "$@"
+}
+mock_up() { # SERVICES ENDPOINTS
+	lab_up
+	lab_region fra
+	lab_node fra-1 fra
+	mock_api "$@"
 	lab_start_all
 	lab_ctl fra-1 service add web --vip 198.51.100.80 --port tcp/80 >/dev/null
 	lab_start fra-1 edgekube

@@ -18,6 +18,7 @@
 #define HTTP "{'port':80,'nodePort':30080}"
 #define POD(address, conditions)                                                                   \
 	"{'nodeName':'here','addresses':['10.244.0." #address "'],'conditions':{" conditions "}}"
+#define SERVED "'conditions':[{'type':'EdgeReady','status':'True'}]"
 #define LEAVING "'ready':false,'terminating':true"
 
 static const struct conf_kubernetes conf = {
@@ -123,6 +124,7 @@ static void test_service_when_declared_then_a_reason_and_addresses(void **state)
 		{",'annotations':{'service.beta.kubernetes.io/load-balancer-source-ranges':'::/0'}",
 		 "", "SourceRangesNotEnforced", 0},
 		{"", ",'sessionAffinity':'ClientIP'", "AffinityNotEnforced", 0},
+		{"", ",'sessionAffinity':'ClientIP'},'status':{" SERVED, "AffinityNotEnforced", 1},
 		{"", ",'ports':[{'port':80,'nodePort':30080,'protocol':'SCTP'}]",
 		 "UnsupportedPorts", 0},
 		{"", ",'ports':[{'port':80}]", "NoNodePort", 0},
