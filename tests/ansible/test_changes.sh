@@ -25,7 +25,9 @@ wrong_first_runs() {
 first_run() {
 	ok 'a run whose router refuses the session fails' play_fails 'the mesh is not well*bgp_session_down' "${IMPATIENT[@]}" \
 		-e edge_bgp_as=65001
-	must 'a run with the right AS number succeeds' changes_only ams-1
+	on ams-1 sed -i 's/bfd off;/password "OldSecret"; &/' /etc/bird/bird.conf
+	must 'a run with the right AS number succeeds' changes_only ams-1 --diff
+	ok '... does not show the BGP password that it removes' eval '! grep OldSecret "$LAB_DIR/play.log"'
 	ok '... and the VIP is served' soon is_served_by fra ams-2
 }
 

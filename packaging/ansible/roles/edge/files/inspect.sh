@@ -33,6 +33,7 @@ cat <<JSON
 	"backends_checksum": "$(checksum /etc/edge/services.d/ansible.conf)",
 	"has_bird": $(succeeds command -v bird),
 	"is_bird_running": $(succeeds systemctl is-active bird),
+	"has_bird_password": $(succeeds grep -qi password $bird_file),
 	"bird_checksum": "$(checksum $bird_file)",
 	"status": $status
 }

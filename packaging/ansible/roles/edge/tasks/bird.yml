@@ -14,7 +14,9 @@
     mode: "0640"
     backup: true
     validate: bird -p -c %s
-  diff: "{{ ansible_diff_mode and edge_bgp_neighbors | selectattr('password', 'defined') | list | length == 0 }}"
+  diff: >-
+    {{ ansible_diff_mode and not _edge_host.has_bird_password
+       and edge_bgp_neighbors | selectattr('password', 'defined') | list | length == 0 }}
   register: _edge_bird_written
   when: _edge_host.has_bird or not ansible_check_mode
 
