@@ -15,6 +15,10 @@ wrong_first_runs() {
 	ok 'a wrong region is refused' play_fails 'edge_region: got*expected 1 to 31' -e '{"edge_region": "a; touch /tmp/ran"}'
 	ok 'a value with a line break is refused' play_fails 'edge_services: web: check: got*one line' \
 		-e '{"edge_services": {"web": {"check": "tcp\n[filter]\ndeny = 0.0.0.0/0"}}}'
+	add_worker ams-2.example.net 10.1.3.2 "'edge_services': {}"
+	ok 'a repeated name and differing services are refused, even outside the limit' \
+		play_fails 'same node name, ams-2*differ from those of ams-2: ams-2.example.net' --limit ams-2
+	drop_worker ams-2.example.net
 	add_worker nyc-2 10.3.2.2
 	ok 'no mesh is created while a host is silent' play_fails 'did not answer and may hold it: nyc-2'
 	ok '... even outside the limit' play_fails 'did not answer and may hold it: nyc-2' --limit ams-2

@@ -69,7 +69,7 @@
         _edge_services: "{{ lookup('template', 'services.conf.j2') }}"
       run_once: true
 
-    - name: Check that there is exactly one mesh
+    - name: Check that the inventory describes exactly one mesh
       ansible.builtin.assert:
         that: not _edge_mesh.fault
         fail_msg: "{{ _edge_mesh.fault }}"
