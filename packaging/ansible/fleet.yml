@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Sets up, changes and upgrades the mesh of the group edge_nodes. See docs/how-to/fleet.md.
 #
-# The first play sorts the hosts into groups. The pattern '!all' stands for a group that has stayed empty.
+# The role sorts the hosts into groups. The pattern '!all' stands for a group that has stayed empty.
 ---
 - name: Compare the hosts with the inventory
   hosts: edge_nodes
@@ -51,7 +51,7 @@
       ansible.builtin.import_role: {name: edge, tasks_from: configure}
       when: not ansible_check_mode
 
-- name: Apply the services, and wait until the mesh is well
+- name: Apply the services
   hosts: edge_nodes
   become: true
   gather_facts: false
@@ -59,6 +59,24 @@
   tasks:
     - name: Apply
       ansible.builtin.import_role: {name: edge, tasks_from: services}
+
+- name: Change the backends of one node at a time
+  hosts: "{{ groups.edge_outdated_backends | default('!all') }}"
+  serial: 1
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  environment: *environment
+  tasks:
+    - name: Change
+      ansible.builtin.import_role: {name: edge, tasks_from: change_backends}
+
+- name: Wait until the mesh is well
+  hosts: edge_nodes
+  become: true
+  gather_facts: false
+  environment: *environment
+  tasks:
     - name: Verify
       ansible.builtin.import_role: {name: edge, tasks_from: verify}
       when: not ansible_check_mode

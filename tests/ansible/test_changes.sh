@@ -99,6 +99,15 @@ workers['hosts']['ams-2']['edge_backends'] = [{'service': 'hello', 'address': '1
 	ok '... the mesh has the new weight' is "$(on fra-2 edgectl --json backend list | jq '.backends[] | select(.node == "ams-2").weight')" 50
 }
 
+wrong_backends() {
+	local before
+	before=$(fingerprint fra-2)
+	ok 'a wrong port for all backends stops at the first node' play_fails 'backend_failing*previous backends again' "${IMPATIENT[@]}" \
+		--limit workers -e '{"edge_backends": [{"service": "hello", "address": "{{ ansible_host }}:7009"}]}'
+	ok '... which serves its client again' soon is_served_by ams ams-2
+	ok '... and the other worker is unchanged' is "$(fingerprint fra-2)" "$before"
+}
+
 # Adds a package and a tarball with a later version to the fleet's files. UNIT-LINE goes into the package's edged.service.
 offer_version() { # VERSION [UNIT-LINE]
 	local tree=$LAB_DIR/edge_$1_$ARCH
@@ -163,6 +172,7 @@ new_region
 failed_joins
 changed_services
 changed_nodes
+wrong_backends
 upgrades
 lost_founder
 fleet_end

@@ -30,7 +30,7 @@ cat <<JSON
 	"is_running": $(succeeds is_running),
 	"config": "$(encoded /etc/edge/edge.conf)",
 	"unfinished_update": "$(encoded /etc/edge/ansible-update.json)",
-	"backends_checksum": "$(checksum /etc/edge/services.d/ansible.conf)",
+	"backends": "$(encoded /etc/edge/services.d/ansible.conf)",
 	"has_bird": $(succeeds command -v bird),
 	"is_bird_running": $(succeeds systemctl is-active bird),
 	"has_bird_password": $(succeeds grep -qi password $bird_file),

@@ -13,28 +13,24 @@
     - edge_services | length + edge_filters | length > 0
     - not ansible_check_mode or _edge_mesh.is_running
 
-- name: Declare the backends
-  when: _edge_host.backends_checksum != _edge_backends | hash('sha256')
-  block:
-    - name: Check the backends
-      ansible.builtin.shell:
-        cmd: "{{ lookup('file', 'check_backends.sh') }}"
-        stdin: "{{ _edge_backends }}"
-      changed_when: false
-      check_mode: false
-      when: _edge_host.is_member and edge_backends | length > 0
+# These hosts can only gain backends, so they need not take turns.
+- name: Declare the first backends of a host
+  ansible.builtin.import_tasks: declare_backends.yml
+  vars:
+    _edge_declaration: "{{ _edge_backends }}"
+  when: not _edge_host.backends
 
-    - name: Create services.d
-      ansible.builtin.file: {path: /etc/edge/services.d, state: directory, mode: "0755"}
+- name: Give problems time to appear
+  ansible.builtin.wait_for:
+    timeout: "{{ edge_settle }}"
+  run_once: true
+  when:
+    - not ansible_check_mode
+    - >-
+      _edge_applied is changed or 'edge_new' in groups
+      or ansible_play_hosts | map('extract', hostvars, '_edge_declared') | select('changed') | list | length > 0
 
-    - name: Write the backends
-      ansible.builtin.copy:
-        content: "{{ _edge_backends }}"
-        dest: /etc/edge/services.d/ansible.conf
-        group: "{{ 'edge' if _edge_host.is_member else omit }}"
-        mode: "0640"
-      register: _edge_declared
-
-    - name: Let edged read the backends
-      ansible.builtin.systemd: {name: edged, state: reloaded}
-      when: not ansible_check_mode
+- name: Find the hosts whose backends change
+  ansible.builtin.group_by: {key: edge_outdated_backends}
+  changed_when: false
+  when: _edge_host.backends | b64decode not in ['', _edge_backends]

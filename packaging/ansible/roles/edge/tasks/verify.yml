@@ -1,13 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 ---
-- name: Give problems time to appear
-  ansible.builtin.wait_for:
-    timeout: "{{ edge_settle }}"
-  run_once: true
-  when: >-
-    _edge_applied is changed or 'edge_new' in groups
-    or ansible_play_hosts | map('extract', hostvars, '_edge_declared') | select('changed') | list | length > 0
-
 # With summaries, a node knows only the problems of its own region.
 - name: Verify the mesh from one host of each region
   vars:
