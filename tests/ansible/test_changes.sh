@@ -78,11 +78,14 @@ changed_services() {
 		edge_apply_options: [--message, !unsafe '${TEXT//\'/\'\'}']
 	YAML
 	edit_inventory "nodes['vars']['edge_services']['hello']['port'].append('udp/7001')"
-	ok 'a preview shows a changed service' changes_only ams-1 --check
+	ok 'a preview shows a changed service' changes_only ams-1 --check --diff
+	ok '... with its new port' grep -E '"\+ port = .*7001' "$LAB_DIR/play.log"
 	ok '... and does not apply it' is "$(on ams-1 edgectl --json filter list | jq '.filters | length')" 0
 	ok 'a run applies it' changes_only ams-1
 	ok '... with the new port' eval 'on fra-2 edgectl export | grep -E "udp/(7000-)?7001"'
 	ok "... and the operator's texts stay text" eval 'has_text ".filters[0].why" filter list && has_text ".changes[0].message" history'
+	ok 'a protected service refuses a VIP without an edge' play_fails 'why the services are not applied*protect=on refuses' \
+		-e '{"edge_services": {"hello": {"vip": "192.0.2.99", "port": "udp/7000"}}}'
 	ok 'a wrong backend is refused' play_fails 'weight*heavy' --limit ams-2 \
 		-e '{"edge_backends": [{"service": "hello", "address": "10.1.2.2:7000", "weight": "heavy"}]}'
 	ok 'these runs have restarted nothing, and written no file' is "$(fingerprint ams-1 ams-2 fra-1 fra-2)" "$before"

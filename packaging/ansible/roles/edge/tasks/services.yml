@@ -7,11 +7,24 @@
   delegate_to: "{{ _edge_mesh.contact }}"
   run_once: true
   register: _edge_applied
-  changed_when: _edge_applied.rc == 0 and (_edge_applied.stdout | from_json).changes | length > 0
+  failed_when: false
+  changed_when: _edge_applied.rc | default(1) == 0 and (_edge_applied.stdout | from_json).changes | length > 0
   check_mode: false
   when:
     - edge_services | length + edge_filters | length > 0
     - not ansible_check_mode or _edge_mesh.is_running
+
+- name: Show why the services are not applied
+  ansible.builtin.fail:
+    msg: "{{ _edge_applied.stderr_lines | default([]) or _edge_applied.msg | default('the command has failed') }}"
+  run_once: true
+  when: _edge_applied is not skipped and _edge_applied.rc | default(1) != 0
+
+- name: Show the changes of the services and filters
+  ansible.builtin.debug:
+    msg: "{{ (_edge_applied.stdout | from_json).changes }}"
+  run_once: true
+  when: ansible_diff_mode and _edge_applied is changed
 
 # These hosts can only gain backends, so they need not take turns.
 - name: Declare the first backends of a host
