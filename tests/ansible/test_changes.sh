@@ -159,6 +159,7 @@ lost_founder() {
 	server ams-4
 	edit_inventory "del edges['hosts']['ams-1']"
 	add_worker ams-1 10.1.4.2
+	ok "a new machine with the lost node's name is refused" play_fails 'belongs to a node*-e edge_replace=true' --limit ams-1
 	must 'a new machine replaces the first node' play -e edge_replace=true
 	ok '... under its name' is "$(node_names ams-4)" 'ams-1 ams-2 ams-3 fra-1 fra-2'
 	ok '... and clients are served' soon is_served_by ams 'fra-2'

@@ -63,7 +63,10 @@
 
     - name: Show why the host has not joined
       ansible.builtin.fail:
-        msg: "{{ failure.stderr | default('') or failure.msg | default('the command has failed') }}"
+        msg: "{{ failure.stderr | default('') or failure.msg | default('the command has failed') }}{{ advice }}"
       vars:
+        advice: >-
+          {{ '. If this host replaces a lost one, run the playbook with -e edge_replace=true.'
+             if edge_name in _edge_mesh.names and not edge_replace | bool else '' }}
         failure: "{{ _edge_invitation if _edge_invitation.rc | default(1) != 0 else _edge_join }}"
       when: inventory_hostname != _edge_mesh.founder and _edge_join.rc | default(1) != 0
