@@ -310,19 +310,20 @@ static bool has_added_flows(const struct window *w)
 	return 2 * added > missing;
 }
 
-/* Do the newest flows fare clearly better than those of the whole window? */
-static bool has_risen(const struct window *w)
+/* Do the newest flows fall short too, without faring clearly better than those of the whole window? */
+static bool is_still_short(const struct window *w, float expected)
 {
-	float served = w->newest.served - w->newest.late,
-	      share = w->counts.served / w->counts.asked;
+	float asked = w->newest.asked, served = w->newest.served - w->newest.late;
+	float share = w->counts.served / w->counts.asked;
 
-	return served > RISEN * share * w->newest.asked &&
-	       divergence(served, MAX(w->newest.asked, served), share) >= RISE_EVIDENCE;
+	if (!w->is_mixed || !w->is_ongoing || served >= tolerated_share(expected) * asked)
+		return false;
+	return served <= RISEN * share * asked || divergence(served, asked, share) < RISE_EVIDENCE;
 }
 
-/* How long a shortfall must last. If no more flows go unserved than before, the other clients may only have stopped arriving.
- * A window with served flows can also cover the end of such a lull, if clearly fewer flows have come. */
-static uint64_t lasting_ms(const struct window *w)
+/* If no more flows go unserved than before, the other clients may only have stopped arriving.
+ * A window with served flows can also cover such a lull, if clearly fewer flows have come. */
+static bool may_be_lull(const struct window *w)
 {
 	float scale = w->kept_seconds / MAX(w->before.seconds, 1);
 	float prompt = scale * (w->before.served - w->before.late);
@@ -330,10 +331,8 @@ static uint64_t lasting_ms(const struct window *w)
 	float added = w->counts.asked - (w->counts.served - w->counts.late) - unserved;
 
 	if (2 * prompt <= unserved || added >= fminf(3 * sqrtf(unserved), prompt / 2))
-		return LASTING_MS;
-	if (!w->counts.served)
-		return LULL_MS;
-	return w->counts.asked < usual - 3 * sqrtf(usual) ? 2 * LULL_MS : LASTING_MS;
+		return false;
+	return !w->counts.served || w->counts.asked < usual - 3 * sqrtf(usual);
 }
 
 static struct verdict_share describe(const struct window *w, float expected, uint64_t now_ms)
@@ -341,6 +340,7 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 	const struct verdict_counts *c = &w->counts;
 	/* Long polls are usual requests too, so a port that has them must serve far fewer. */
 	float witnessed_max = expected >= SHARE_CLEAN ? tolerated_share(expected) : FAR_BELOW;
+	uint64_t lasting_ms = may_be_lull(w) ? LULL_MS : LASTING_MS;
 	unsigned spans_min = may_have_polls(w) ? POLL_RUN_SPANS : 2;
 	struct verdict_share s = {
 		.asked = c->asked,
@@ -348,8 +348,8 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 		.expected = expected,
 		.since_ms = w->first_ms,
 		.is_lasting = w->short_spans >= LASTING_SPANS &&
-			      (!c->served || (w->is_mixed && w->is_ongoing && !has_risen(w))) &&
-			      w->last_short_ms - w->first_ms >= lasting_ms(w) &&
+			      (!c->served || is_still_short(w, expected)) &&
+			      w->last_short_ms - w->first_ms >= lasting_ms &&
 			      now_ms - w->last_short_ms <= PAUSE_MS,
 		.is_slow = 2 * c->late > c->served,
 		.keeps_pace = c->missed && c->served + c->missed >= BELOW * served_before(w),

@@ -540,6 +540,22 @@ static void test_a_run_of_junk_at_the_heir_sends_no_clients_back(void **state)
 	}
 }
 
+static void test_a_partial_loss_that_looks_like_a_lull_is_found_within_10_s(void **state)
+{
+	const struct stream real = {CLIENTS(40, 8), .bytes = BYTES},
+			    polls = {CLIENTS(20, 8), .bytes = BYTES, .delay_ms = 15000};
+	const struct scene fewer = {REAL(16, 8),
+				    {CLIENTS(8, 8), .bytes = BYTES, .delay_ms = 15000}};
+
+	(void)state;
+	for (long seed = 0; seed < seeds(); seed++) {
+		world_begin("Nf", false, seed);
+		(void)world_run(20, real, polls);
+		world_set_loss(0.8);
+		assert_int_equal(world_run(10, fewer.real, fewer.other).ejections, 1);
+	}
+}
+
 static void test_pinned_long_polls_fail_no_backend_whose_clients_have_left(void **state)
 {
 	struct verdict_history h = {.asked_ms = 1};
@@ -607,6 +623,7 @@ int main(void)
 		cmocka_unit_test(test_a_hang_that_looks_like_junk_is_proved_again_ever_less_often),
 		cmocka_unit_test(test_a_loss_of_80_percent_is_mostly_found_within_15_rare_flows),
 		cmocka_unit_test(test_a_run_of_junk_at_the_heir_sends_no_clients_back),
+		cmocka_unit_test(test_a_partial_loss_that_looks_like_a_lull_is_found_within_10_s),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
