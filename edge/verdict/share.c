@@ -181,6 +181,7 @@ struct window {
 	struct verdict_counts newest; /* of LASTING_SPANS spans, whether due or not */
 	float waiting;		      /* flows that are not due yet; `counts` leaves them out */
 	float witnessed;	      /* flows that are known to be usual requests */
+	bool has_new_witness;	      /* in the spans of `newest` */
 	bool is_ongoing;	      /* the newest span is short */
 	bool is_mixed;		      /* a flow was served before the last short span */
 	float kept_seconds; /* each weighted by the share of flows that the port has kept */
@@ -224,8 +225,10 @@ static void widen(struct window *w, const struct verdict_span *s, uint64_t now_m
 	w->spans += kept;
 	w->witnessed += fminf(s->usual, c.asked);
 	w->first_ms = s->at_ms;
-	if (w->span_count < LASTING_SPANS)
+	if (w->span_count < LASTING_SPANS) {
 		add(&w->newest, &s->counts, 1);
+		w->has_new_witness |= s->usual > 0;
+	}
 	if (!w->span_count++)
 		w->is_ongoing = is_short(&s->counts);
 	if (!is_short(&c))
@@ -340,6 +343,7 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 	const struct verdict_counts *c = &w->counts;
 	/* Long polls are usual requests too, so a port that has them must serve far fewer. */
 	float witnessed_max = expected >= SHARE_CLEAN ? tolerated_share(expected) : FAR_BELOW;
+	bool are_witnesses_short = w->has_new_witness && c->served < witnessed_max * w->witnessed;
 	uint64_t lasting_ms = may_be_lull(w) ? LULL_MS : LASTING_MS;
 	unsigned spans_min = may_have_polls(w) ? POLL_RUN_SPANS : 2;
 	struct verdict_share s = {
@@ -355,7 +359,7 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 		.keeps_pace = c->missed && c->served + c->missed >= BELOW * served_before(w),
 		.may_have_polls = may_have_polls(w),
 		.has_brief_past = (w->before.served < RESTORED_FLOWS),
-		.is_witnessed = c->served ? c->served < witnessed_max * w->witnessed
+		.is_witnessed = c->served ? are_witnesses_short
 					  : w->witnessed_spans >= MIN(w->short_spans, spans_min)};
 
 	s.evidence = verdict_share_evidence(&s, expected);
@@ -569,6 +573,7 @@ struct verdict_share verdict_history_retry(const struct verdict_history *h, floa
 		 now_ms < (proof->at_ms ?: now_ms) + POLL_MAX_MS)
 		w.counts.served -= w.counts.late;
 	s = describe(&w, expected, now_ms);
+	s.is_witnessed |= !s.served && w.witnessed_spans;
 	/* The more flows the faulty port served, the longer its lucky runs are. */
 	s.is_restored = is_restored(&w, expected) &&
 			(!proof->share || divergence(s.served, MAX(s.served, s.asked),

@@ -245,7 +245,7 @@ static void test_earlier_long_polls_do_not_witness_the_junk_that_follows(void **
 			    junk = {STRANGERS(20, 8), JUNK};
 
 	(void)state;
-	for (long seed = 0; seed < 8 * seeds(); seed++) {
+	for (long seed = 0; seed < 16 * seeds(); seed++) {
 		world_begin("n", false, seed);
 		(void)world_run(8, real, polls);
 		(void)world_run((unsigned)seed % 2, none, polls);
@@ -556,6 +556,15 @@ static void test_a_partial_loss_that_looks_like_a_lull_is_found_within_10_s(void
 	}
 }
 
+static void test_junk_does_not_prolong_the_trial_of_a_mute_backend(void **state)
+{
+	const struct scene s = {"half is junk", REAL(12, 8), {STRANGERS(12, 20), JUNK}, .loss = 1};
+
+	(void)state;
+	play_fault(&s, "NSf", 4);
+	play_fault(&s, "NSf", 19);
+}
+
 static void test_pinned_long_polls_fail_no_backend_whose_clients_have_left(void **state)
 {
 	struct verdict_history h = {.asked_ms = 1};
@@ -624,6 +633,7 @@ int main(void)
 		cmocka_unit_test(test_a_loss_of_80_percent_is_mostly_found_within_15_rare_flows),
 		cmocka_unit_test(test_a_run_of_junk_at_the_heir_sends_no_clients_back),
 		cmocka_unit_test(test_a_partial_loss_that_looks_like_a_lull_is_found_within_10_s),
+		cmocka_unit_test(test_junk_does_not_prolong_the_trial_of_a_mute_backend),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
