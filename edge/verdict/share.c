@@ -366,21 +366,22 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 	return s;
 }
 
-/* An application that has stopped taking requests may still end its earlier long polls. An overloaded one serves as many flows as before. */
-static bool has_old_polls(const struct window *w)
+/* An application that has stopped taking requests may still end its earlier long polls, but only at the rate at which they came.
+ * An overloaded one serves as many flows as before. */
+static bool has_old_polls(const struct verdict_history *h, const struct window *w)
 {
-	float halfway = (1 + w->before.late / MAX(w->before.served, 1)) / 2;
+	const struct verdict_counts *c = &w->counts, *before = &w->before;
+	const struct verdict_span *previous = h->span + w->span_count;
+	float halfway = (1 + before->late / MAX(before->served, 1)) / 2;
+	float waited = before->asked - (before->served - before->late);
+	float polls = waited / MAX(before->seconds, 1) * c->seconds;
 
-	return may_have_polls(w) && w->counts.served < MAX(halfway, RESTORED) * served_before(w);
-}
-
-/* A shorter window would take the first slow replies of a slowed application for earlier long polls. */
-static bool reaches_prompt_reply(const struct verdict_history *h, const struct window *w)
-{
-	const struct verdict_span *before = h->span + w->span_count;
-
-	return w->counts.served > w->counts.late ||
-	       (w->span_count < h->span_count && before->counts.served > before->counts.late);
+	if (!may_have_polls(w) || c->served >= MAX(halfway, RESTORED) * served_before(w))
+		return false;
+	if (c->served > c->late)
+		return c->late <= polls + 2 * sqrtf(polls);
+	/* Unless a prompt reply precedes the window, these may be the first replies of a slowed application. */
+	return w->span_count < h->span_count && previous->counts.served > previous->counts.late;
 }
 
 /* If more flows come than chance explains, the additional ones may be junk. Only the former number is then expected to be served,
@@ -415,7 +416,7 @@ static struct verdict_share describe_fall(const struct verdict_history *h, const
 static struct verdict_share judge_window(const struct verdict_history *h, struct window w,
 					 uint64_t now_ms)
 {
-	if (has_old_polls(&w) && reaches_prompt_reply(h, &w)) {
+	if (has_old_polls(h, &w)) {
 		w.counts.served -= w.counts.late;
 		w.counts.late = 0;
 	}

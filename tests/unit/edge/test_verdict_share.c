@@ -565,6 +565,17 @@ static void test_junk_does_not_prolong_the_trial_of_a_mute_backend(void **state)
 	play_fault(&s, "NSf", 19);
 }
 
+static void test_slow_replies_are_not_taken_for_earlier_long_polls(void **state)
+{
+	const struct scene s = {REAL(20, 3), {CLIENTS(20, 3), .bytes = BYTES, .delay_ms = 1500}};
+
+	(void)state;
+	for (long seed = 0; seed < 4 * seeds(); seed++) {
+		begin(&s, "nnf", seed);
+		assert_int_equal(world_run(15, none, s.other).faults, 0);
+	}
+}
+
 static void test_pinned_long_polls_fail_no_backend_whose_clients_have_left(void **state)
 {
 	struct verdict_history h = {.asked_ms = 1};
@@ -634,6 +645,7 @@ int main(void)
 		cmocka_unit_test(test_a_run_of_junk_at_the_heir_sends_no_clients_back),
 		cmocka_unit_test(test_a_partial_loss_that_looks_like_a_lull_is_found_within_10_s),
 		cmocka_unit_test(test_junk_does_not_prolong_the_trial_of_a_mute_backend),
+		cmocka_unit_test(test_slow_replies_are_not_taken_for_earlier_long_polls),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
