@@ -12,6 +12,7 @@
 /* An idle candidate needs a few flows a second to be compared, and so does the backend itself. */
 #define CANDIDATE_FLOWS_PER_S 4
 #define YIELD_MIN_PCT 2
+#define YIELD_MIN_FLOWS 3 /* a proof needs so many, and yielding would delay the last one */
 #define FUTILE_FLOWS 50
 #define FAILED_FLOWS 4u
 /* With a fault, the period is the fault's age. It bounds how long a repaired candidate stays unused. */
@@ -215,7 +216,9 @@ void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 	c->shortfall_ms = now_ms;
 	if (!verdict_wants_candidate(p, now_ms))
 		c->yield_pct = verdict_yield_pct(verdict_history_flows_per_s(p->history, now_ms));
-	c->is_yielding |= is_comparable(p) && (has_lost_clients(p) || !p->sibling.has_standby);
+	if (p->fault || p->share.asked >= YIELD_MIN_FLOWS)
+		c->is_yielding |=
+			is_comparable(p) && (has_lost_clients(p) || !p->sibling.has_standby);
 	/* Pinned clients that have gone to the candidate cannot show that the shortfall lasts. */
 	p->share.is_lasting |=
 		p->is_pinned && c->is_yielding && now_ms >= c->began_ms + SHORTFALL_HOLD_MS;

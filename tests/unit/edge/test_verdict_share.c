@@ -576,6 +576,19 @@ static void test_slow_replies_are_not_taken_for_earlier_long_polls(void **state)
 	}
 }
 
+static void test_a_mute_backend_yields_no_rare_flow_that_the_proof_needs(void **state)
+{
+	const struct scene s = {REAL(1, 8)};
+
+	(void)state;
+	for (long seed = 0; seed < 4 * seeds(); seed++) {
+		begin(&s, "Ns", seed);
+		world_set_loss(1);
+		for (unsigned lost = 0; lost < 3; lost += world.counts.lost)
+			assert_int_equal(world_run(1, s.real, none).to_spares, 0);
+	}
+}
+
 static void test_pinned_long_polls_fail_no_backend_whose_clients_have_left(void **state)
 {
 	struct verdict_history h = {.asked_ms = 1};
@@ -646,6 +659,7 @@ int main(void)
 		cmocka_unit_test(test_a_partial_loss_that_looks_like_a_lull_is_found_within_10_s),
 		cmocka_unit_test(test_junk_does_not_prolong_the_trial_of_a_mute_backend),
 		cmocka_unit_test(test_slow_replies_are_not_taken_for_earlier_long_polls),
+		cmocka_unit_test(test_a_mute_backend_yields_no_rare_flow_that_the_proof_needs),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
