@@ -22,17 +22,15 @@
 #define SIBLING_MARGIN 1.15f
 #define SIBLING_SHARE_MIN 0.5f	 /* siblings that serve less get junk, and prove only a silence */
 #define SIBLING_SHARE_CLEAN 0.9f /* of the expected share; siblings that serve less may get junk */
-#define STANDBY_BELOW                                                                              \
-	0.6f /* of the expected share; a port that serves more is better than a maintenance page */
+#define STANDBY_BELOW 0.6f	 /* of the expected share; more beats a maintenance page */
 #define SHARE_WITH_JUNK 0.8f
 #define SHARE_TYPICAL 0.9f   /* stands for the past of a port that has none */
 #define LEGACY_TYPICAL 0.75f /* of a failed sibling's share; long polls make short samples vary */
 /* The less the port's own past says, the more evidence the siblings must give. */
 #define EVIDENCE_WITH_LOSS 6.0f
 #define EVIDENCE_WITHOUT_LOSS 10.0f
-#define EVIDENCE_OF_PARTIAL                                                                        \
-	9.0f /* by the past; a run of long polls here is a lucky run for the siblings */
-#define EVIDENCE_OF_MANY 20.0f /* after such a fall, one sibling that serves all flows suffices */
+#define EVIDENCE_OF_PARTIAL 9.0f /* by the past; a run of long polls here flatters the siblings */
+#define EVIDENCE_OF_MANY 20.0f	 /* after such a fall, one sibling that serves all flows suffices */
 #define STANDBY_LOSS_EVIDENCE 3.0f /* a maintenance page would confirm any chance loss */
 #define SURE_LOSS_EVIDENCE 5.0f	   /* such a loss needs no sibling to confirm it */
 
@@ -78,11 +76,8 @@ static float sibling_share(const struct verdict_port *p)
 
 static bool has_better_sibling(const struct verdict_port *p)
 {
-	const struct verdict_sibling *s = &p->sibling;
-
-	if (sibling_share(p) > SIBLING_MARGIN * p->proof.share)
-		return true;
-	return !p->proof.share && s->is_serving;
+	return sibling_share(p) > SIBLING_MARGIN * p->proof.share ||
+	       (!p->proof.share && p->sibling.is_serving);
 }
 
 static bool has_untried_sibling(const struct verdict_port *p)

@@ -201,23 +201,19 @@ static struct window empty_window(const struct verdict_history *h)
 	return w;
 }
 
-/* The part of its flows that the port has not yielded to a candidate. */
-static float kept_share(const struct verdict_span *s)
-{
-	return s->is_yielding ? MAX(1 - YIELDED_FLOWS / s->counts.asked, 0.5f) : 1;
-}
-
 static void widen(struct window *w, const struct verdict_span *s, uint64_t now_ms)
 {
 	struct verdict_counts c = s->counts;
-	float kept;
+	float kept = 0; /* the part of its flows that the port has not yielded */
 
 	add(&w->before, &c, -1);
 	w->spans_before--;
 	if (now_ms - s->at_ms < DUE_MS)
 		c.asked = MIN(c.asked, c.served);
-	kept = c.asked > 0 ? kept_share(s) : 0;
-	w->kept_seconds += c.asked > 0 ? c.seconds * (1 - s->yielded) : 0;
+	if (c.asked > 0) {
+		kept = s->is_yielding ? MAX(1 - YIELDED_FLOWS / s->counts.asked, 0.5f) : 1;
+		w->kept_seconds += c.seconds * (1 - s->yielded);
+	}
 	c.seconds *= kept;
 	add(&w->counts, &c, 1);
 	w->waiting += s->counts.asked - c.asked;
