@@ -120,6 +120,13 @@ void ctl_ask_end(struct ctl_ask *ask)
 
 void ctl_ask_refuse(struct ctl_ask *ask, int err, const char *text)
 {
+	struct peer *p = ask->peer;
+
+	/* Another node's read waits for its turn. A child's refusal is final, because its cause may last, as a capture does. */
+	if (err == -EBUSY && p && p->read_job && !ask->tries) {
+		agent_read_answer(p->ctl->cfg.agent, p->read_job, NULL, 0);
+		ctl_peer_close(p);
+	}
 	if (ctl_ask_begin(ask))
 		ctl_out_error(&ask->peer->out, ask->id, err, text);
 	ctl_ask_end(ask);

@@ -27,7 +27,7 @@ struct ctl_ask {
 	uid_t uid;
 	struct ctl_child *child; /* that works on it, or NULL */
 	uint64_t map_writes;	 /* when it began */
-	unsigned int tries;
+	unsigned int tries;	 /* children that were started for it */
 	struct agent_receipt receipt;
 };
 

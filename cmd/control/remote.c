@@ -28,8 +28,8 @@ static const char *explain(int status)
 	case EMSGSIZE:
 		return "its reply is too large (the limits are 4 MiB for a node and 48 MiB for "
 		       "all)";
-	case ESTALE:
-		return "its reply was interrupted";
+	case ENOBUFS:
+		return "the replies to other commands leave no room for its reply";
 	case EBADMSG:
 		return "its reply is malformed";
 	default:

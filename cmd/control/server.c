@@ -76,9 +76,9 @@ static int start_long(struct ctl_ask *ask, const struct ctl_args *a, struct err 
 	/* A look writes pending routes to the BPF maps. A child would overwrite them from its outdated copy of the state. */
 	if (ctl_look_begin(&c->cfg, &x.look))
 		return err_set(e, -ENOMEM, "out of memory");
-	ask->tries++;
 	ask->map_writes = agent_map_writes(c->cfg.agent);
 	rc = ctl_child_start(c->pipe.loop, look_long, &x, on_long, ask, &ask->child, e);
+	ask->tries += !rc;
 	ctl_look_end(&x.look);
 	return rc;
 }
@@ -120,6 +120,17 @@ static bool has_reader_child(const struct ctl *c)
 
 	TAILQ_FOREACH(p, &c->peers, link)
 	if (p->is_read_only && p->ask && p->ask->child)
+		return true;
+	return false;
+}
+
+/* A machine runs only one capture for `clients`, and one `doctor` as root. */
+static bool has_child_for(const struct ctl *c, const struct ctl_method *m)
+{
+	const struct peer *p;
+
+	TAILQ_FOREACH(p, &c->peers, link)
+	if (p->ask && p->ask->child && p->ask->method == m)
 		return true;
 	return false;
 }
@@ -170,6 +181,8 @@ static int start(struct ctl_ask *ask, const struct ctl_args *a, struct err *e)
 	if (m->counted)
 		return a->has & CTL_BIT(count) ? ctl_flows_look(m->counted, a, ask, e)
 					       : look(ask, m->counted, a, e);
+	if (ask->peer->read_job && has_child_for(ask->peer->ctl, m))
+		return err_set(e, -EBUSY, "%s is already running", m->name);
 	if (ask->peer->is_read_only && has_reader_child(ask->peer->ctl))
 		return err_set(e, -EBUSY,
 			       "edged is already running plan, verify or doctor for another "

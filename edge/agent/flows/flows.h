@@ -91,7 +91,7 @@ struct agent_read_job {
 	enum flow_rights rights;
 	bool is_from_writer; /* `service_writers` includes the node that asks */
 };
-/* It calls agent_read_answer() once, during the call or later. Otherwise the asker's time runs out. */
+/* It calls agent_read_answer() once, during the call or later. With NULL data, the asker repeats its request later. */
 typedef void agent_read_server(const struct agent_read_job *job, void *arg);
 void agent_read_set_server(struct agent *a, agent_read_server *server, void *arg); /* or NULL */
 void agent_read_answer(struct agent *a, uint64_t number, const void *data, size_t bytes);

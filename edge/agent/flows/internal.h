@@ -62,13 +62,13 @@ struct agent_reads {
 		uint64_t number; /* 0 = the slot is free */
 		struct node_id asker;
 		uint64_t query_id, asked_ms;
-		bool is_answered;
+		bool is_answered, is_sent; /* the latter: up to its last piece */
 		uint16_t error;
 		uint8_t *packed; /* the compressed reply */
 		size_t packed_bytes, whole_bytes;
 	} job[READ_JOBS_MAX];
 	uint64_t last_number;
-	size_t asking, asking_readers; /* this node's own open reads */
+	size_t asking, asking_readers, asking_bytes; /* of this node's own open reads */
 };
 
 struct flows_state {

@@ -8,15 +8,17 @@
 
 #include "edge/agent/flows/internal.h"
 
-#define READS_MAX 8	     /* at a time; read-only users get half of them */
-#define PIECES_IN_FLIGHT 160 /* from all nodes together, so that they fit the socket's buffer */
+/* At a time. Read-only users get half of them, which is one for each client of the control socket. */
+#define READS_MAX 64
+#define ALL_READS_BYTES_MAX (8 * (size_t)AGENT_READ_BYTES_MAX) /* read-only users stop at half */
+#define PIECES_IN_FLIGHT 160 /* of all nodes and reads, so that they fit the socket's buffer */
 #define BURST_MIN 8	     /* enough for the counters of a small node */
 
 /* One node's reply, while its pieces arrive. */
 struct assembly {
 	uint8_t *packed;
 	bool *has_piece;
-	size_t packed_bytes;
+	size_t packed_bytes, reserved_bytes;
 	uint32_t piece_count, missing, whole_bytes;
 };
 
@@ -26,17 +28,26 @@ struct mesh_read {
 	struct agent_read_reply *reply;
 	struct assembly *assembly;
 	size_t count, bytes; /* of all replies that have begun to arrive */
+	size_t request_bytes;
 	bool is_readers;
 	agent_read_cb *cb;
 	void *arg;
 };
 
+static void clear_assembly(struct mesh_read *r, struct assembly *s)
+{
+	r->bytes -= s->reserved_bytes;
+	r->agent->flows->reads.asking_bytes -= s->reserved_bytes;
+	free(s->packed);
+	free(s->has_piece);
+	*s = (struct assembly){0};
+}
+
 static void free_read(struct mesh_read *r)
 {
 	for (size_t i = 0; i < r->count; i++) {
 		free(r->reply[i].data);
-		free(r->assembly[i].packed);
-		free(r->assembly[i].has_piece);
+		clear_assembly(r, &r->assembly[i]);
 	}
 	free(r->query);
 	free(r->reply);
@@ -50,10 +61,15 @@ static int begin_assembly(struct mesh_read *r, struct assembly *s, const struct 
 {
 	size_t room = (size_t)piece->piece_count * FLOW_PIECE_BYTES;
 	size_t bytes = MAX(room, piece->whole_bytes);
+	struct agent_reads *reads = &r->agent->flows->reads;
 
 	if (r->bytes + bytes > AGENT_READ_BYTES_MAX)
 		return -EMSGSIZE;
+	if (reads->asking_bytes + bytes > ALL_READS_BYTES_MAX / (r->is_readers ? 2 : 1))
+		return -ENOBUFS;
+	s->reserved_bytes = bytes;
 	r->bytes += bytes;
+	reads->asking_bytes += bytes;
 	s->piece_count = s->missing = piece->piece_count;
 	s->whole_bytes = piece->whole_bytes;
 	s->packed = calloc(1, room);
@@ -106,6 +122,13 @@ static enum survey_step take_piece(size_t i, const struct flow_message *reply, v
 	int rc = add_piece(r, s, &reply->read);
 	uint32_t next = reply->read.piece + 1;
 
+	if (rc ==
+	    -ESTALE) { /* the node has discarded the reply, so it must run the request again */
+		clear_assembly(r, s);
+		query->piece = 0;
+		query->bytes = r->request_bytes;
+		return SURVEY_WAIT;
+	}
 	if (rc || !s->missing) {
 		r->reply[i].status = rc ? rc : expand(s, &r->reply[i]);
 		return SURVEY_DONE;
@@ -172,6 +195,9 @@ static void on_surveyed(void *arg)
 {
 	struct mesh_read *r = arg;
 
+	for (size_t i = 0; i < r->count; i++)
+		if (r->query[i].is_pending && !r->query[i].is_over)
+			r->reply[i].status = -EBUSY;
 	r->agent->flows->reads.asking--;
 	r->agent->flows->reads.asking_readers -= r->is_readers;
 	r->cb(r->reply, r->count, r->arg);
@@ -181,8 +207,9 @@ static void on_surveyed(void *arg)
 static int start(struct mesh_read *r, const struct agent_read_request *request)
 {
 	struct flow_read query = {.rights = (uint8_t)request->rights, .bytes = request->bytes};
+	size_t senders = r->count * (r->agent->flows->reads.asking + 1);
 
-	query.burst = (uint32_t)MIN(FLOW_BURST_MAX, MAX(BURST_MIN, PIECES_IN_FLIGHT / r->count));
+	query.burst = (uint32_t)MIN(FLOW_BURST_MAX, MAX(BURST_MIN, PIECES_IN_FLIGHT / senders));
 	memcpy(query.data, request->data, request->bytes);
 	r->query = calloc(r->count, sizeof(*r->query));
 	if (!r->query)
@@ -225,6 +252,7 @@ int agent_read(struct agent *a, const struct agent_read_request *request, agent_
 	*r = (struct mesh_read){.agent = a,
 				.reply = calloc(v->node_count + 1, sizeof(*r->reply)),
 				.assembly = calloc(v->node_count + 1, sizeof(*r->assembly)),
+				.request_bytes = request->bytes,
 				.is_readers = is_readers,
 				.cb = cb,
 				.arg = arg};

@@ -10,7 +10,7 @@
 
 #define KEEP_MS 3000   /* after the asker's last query */
 #define WORK_MS 400000 /* for the server's answer */
-#define JOBS_OF_NODE 8 /* so that one node cannot take all slots */
+#define JOBS_OF_NODE 8 /* unsent ones, so that one node cannot take all slots */
 
 static void end_job(struct read_job *job)
 {
@@ -56,6 +56,10 @@ void agent_read_answer(struct agent *a, uint64_t number, const void *data, size_
 
 		if (job->number != number || job->is_answered)
 			continue;
+		if (!data) {
+			end_job(job);
+			return;
+		}
 		job->is_answered = true;
 		job->error = (uint16_t)-compress_reply(job, data, bytes);
 		/* An asker that has waited long also asks rarely. */
@@ -72,24 +76,26 @@ static struct read_job *find_job(struct agent_reads *reads, const struct node_id
 	return NULL;
 }
 
-/* A free slot, or else that of the asker's oldest answered job. NULL: there is neither. */
+/* A free slot, or else that of the reply that was sent longest ago. NULL: the asker must wait. */
 static struct read_job *find_slot(struct agent_reads *reads, const struct node_id *asker)
 {
 	struct read_job *unused = NULL, *oldest = NULL;
 	size_t own = 0;
 
 	for (struct read_job *job = reads->job; job < reads->job + READ_JOBS_MAX; job++) {
-		if (!job->number) {
+		if (!job->number)
 			unused = job;
-		} else if (!node_id_cmp(&job->asker, asker)) {
-			own++;
-			if (job->is_answered && (!oldest || job->asked_ms < oldest->asked_ms))
-				oldest = job;
-		}
+		else if (!job->is_sent)
+			own += !node_id_cmp(&job->asker, asker);
+		else if (!oldest || job->asked_ms < oldest->asked_ms)
+			oldest = job;
 	}
-	return unused && own < JOBS_OF_NODE ? unused : oldest;
+	if (own >= JOBS_OF_NODE)
+		return NULL;
+	return unused ?: oldest;
 }
 
+/* NULL: there is no slot, or the server is busy. */
 static struct read_job *begin_job(struct agent *a, const struct node_id *asker,
 				  const struct flow_message *query)
 {
@@ -110,7 +116,7 @@ static struct read_job *begin_job(struct agent *a, const struct node_id *asker,
 					       .is_from_writer = !node_id_cmp(asker, &a->self) ||
 								 agent_may_lease(a, asker)},
 		      reads->server_arg);
-	return job;
+	return job->number ? job : NULL;
 }
 
 void agent_read_piece(struct agent *a, const struct node_id *asker,
@@ -132,11 +138,13 @@ void agent_read_piece(struct agent *a, const struct node_id *asker,
 	if (!job && query->read.bytes)
 		job = begin_job(a, asker, query);
 	if (!job) {
-		r->error = query->read.bytes ? EBUSY : ESTALE;
+		ret_reply->is_pending = query->read.bytes > 0;
+		r->error = ret_reply->is_pending ? 0 : ESTALE;
 		return;
 	}
 	ret_reply->is_pending = !job->is_answered;
 	r->error = job->error;
+	job->is_sent |= job->is_answered && at + FLOW_PIECE_BYTES >= job->packed_bytes;
 	if (!job->is_answered || at >= job->packed_bytes)
 		return;
 	job->asked_ms = agent_now_ms(a);

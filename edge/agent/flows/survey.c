@@ -3,14 +3,16 @@
 #include <errno.h>
 #include <sodium.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "edge/agent/flows/internal.h"
 #include "gossip/base/hash_table.h"
 
-#define WINDOW 32    /* open queries of one survey: their replies must not crowd out gossip */
-#define RETRY_MS 250 /* without a reply */
-#define TRIES 4	     /* a node that let all of them pass gets only one in later surveys */
-#define READ_TRIES 5 /* of a read, whose user waits for the nodes that have just died */
+#define WINDOW 32	 /* open queries of one survey: their replies must not crowd out gossip */
+#define READS_WINDOW 128 /* the same for all reads together */
+#define RETRY_MS 250	 /* without a reply */
+#define TRIES 4		 /* a node that let all of them pass gets only one in later surveys */
+#define READ_TRIES 5	 /* of a read, whose user waits for the nodes that have just died */
 #define PENDING_MS                                                                                 \
 	10 /* after a pending reply, plus a quarter of the time that the survey has taken */
 
@@ -113,15 +115,22 @@ static void ask(struct agent *a, const struct survey *s, size_t i)
 
 /* ---- surveys */
 
+static size_t window_of(const struct agent *a, const struct survey *s)
+{
+	size_t reads = a->flows->reads.asking;
+
+	return s->cfg.take && reads ? MIN(WINDOW, howmany(READS_WINDOW, reads)) : WINDOW;
+}
+
 /* Sends what is due. Returns when to come back, or 0 if the survey is over. */
 static uint64_t advance(struct agent *a, struct survey *s)
 {
 	uint64_t now_ms = agent_now_ms(a), due_ms = s->begun_ms + s->cfg.timeout_ms;
-	size_t open = 0, waiting = 0;
+	size_t open = 0, waiting = 0, window = window_of(a, s);
 
 	if (now_ms >= due_ms)
 		return 0;
-	for (size_t i = s->first_open; i < s->cfg.query_count && open < WINDOW; i++) {
+	for (size_t i = s->first_open; i < s->cfg.query_count && open < window; i++) {
 		const struct survey_query *q = &s->cfg.query[i];
 
 		if (!q->is_over && q->due_ms <= now_ms)

@@ -68,6 +68,19 @@ ok 'doctor checks less for a user who is not root' like "$(run reader doctor --n
 ok '... and --all lists every node' is "$(reader --json doctor --all | jq -c '[.nodes[]|select(.result.findings|length > 0).node]')" \
 	'["ams-1","ams-2","nyc-1","nyc-2"]'
 
+# ---- simultaneous commands
+at_once() { # COUNT 'NODE...' COMMAND...: prints the distinct lists of the nodes that have not answered
+	local i node
+	for ((i = 0; i < $1; i++)); do
+		for node in $2; do lab_ctl "$node" --json "${@:3}" --all >"$LAB_DIR/at-once.$node.$i" & done
+	done
+	wait # the caller is a subshell, so it has no other children
+	jq -sc 'map(.error // [.unanswered[].node]) | unique' "$LAB_DIR"/at-once.*
+	rm "$LAB_DIR"/at-once.*
+}
+ok 'simultaneous traces from all nodes are answered' is "$(at_once 10 'ams-1 ams-2 nyc-1 nyc-2' trace udp 192.0.2.77:4000 $VIP:7000)" '[[]]'
+ok 'simultaneous captures take turns' is "$(at_once 1 'ams-1 ams-2 nyc-1' clients game --seconds 1s)" '[[]]'
+
 # ---- rights
 ok 'a read-only user can read other nodes' reader stats --all
 ok '... but cannot list clients' like "$(run reader clients game --node nyc-2)" '*you have read-only access*exit 1'
@@ -109,6 +122,7 @@ ok 'a node is read around a broken tunnel' soon same_as_there ams-2 trace udp 19
 lab_repair_tunnel ams-1 ams-2
 
 kill -STOP "$(<"$LAB_DIR/nyc-1/edged.pid")"
+ok '24 commands wait for a silent node at once' is "$(at_once 24 ams-1 stats)" '[["nyc-1"]]'
 names_silent() { is "$(ams --json stats --all | jq -c '[[.nodes[].node], [.unanswered[].node]]')" '[["ams-1","ams-2","nyc-2"],["nyc-1"]]'; }
 ok 'stats --all names a node that does not answer' soon names_silent
 ok '... on standard error without --json' like "$(run ams stats --all)" '*no result from nyc-1: *exit 0'

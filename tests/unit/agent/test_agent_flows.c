@@ -598,10 +598,63 @@ static void test_read_when_one_node_asks_too_much_then_others_are_served(void **
 	agent_read_set_server(current->agent, serve_noise, NULL);
 	for (m.id = 1; m.id <= 100; m.id++)
 		receive(&(struct node_id){{7}}, &m);
-	assert_int_equal(last_sent().read.error, EBUSY);
+	assert_true(last_sent().is_pending);
 	assert_int_equal(served_count, 8);
 	receive(&(struct node_id){{8}}, &m);
-	assert_true(last_sent().is_pending);
+	assert_int_equal(served_count, 9);
+	node_stop(*state);
+}
+
+static void test_read_when_many_nodes_ask_then_only_sent_replies_give_way(void **state)
+{
+	struct flow_message m = {.id = 1, .read = {.rights = FLOW_READER, .burst = 1, .bytes = 1}};
+	const struct node_id slow = {{200}};
+
+	node_ready(*state);
+	agent_read_set_server(current->agent, serve_noise, NULL);
+	served_bytes = 2000;
+	randombytes_buf(noise, served_bytes);
+	receive(&slow, &m);
+	served_bytes = 1;
+	for (uint8_t i = 10; i < 110; i++) {
+		receive(&(struct node_id){{i}}, &m);
+		assert_int_equal(last_sent().read.piece_count, 1);
+	}
+	m.read.bytes = 0;
+	m.read.piece = 1;
+	receive(&slow, &m);
+	assert_int_equal(last_sent().read.bytes, FLOW_PIECE_BYTES);
+	node_stop(*state);
+}
+
+static void test_read_when_the_reply_is_discarded_then_it_starts_again(void **state)
+{
+	struct node_id peer = start_with_peer(*state);
+	struct flow_message asked;
+
+	begin_read(100000);
+	asked = last_sent();
+	echo_burst(&peer, &asked, 0);
+	now_ms += 5000;
+	agent_read_expire(current->agent);
+	for (go_on(250); !is_counted; go_on(250)) {
+		asked = last_sent();
+		echo_burst(&peer, &asked, 0);
+	}
+	assert_int_equal(read_status, 0);
+	assert_int_equal(served_count, 4); /* twice for each node */
+	node_stop(*state);
+}
+
+static void test_read_when_the_peer_stays_busy_then_says_so(void **state)
+{
+	struct node_id peer = start_with_peer(*state);
+
+	begin_read(1);
+	receive(&peer,
+		&(struct flow_message){.id = last_sent().id, .is_reply = true, .is_pending = true});
+	go_on(600000);
+	assert_int_equal(read_status, -EBUSY);
 	node_stop(*state);
 }
 
@@ -618,6 +671,9 @@ int main(void)
 		CASE(test_count_when_a_node_never_replies_then_unknown_and_soon_given_up),
 		CASE(test_read_when_pieces_are_lost_then_the_reply_is_whole),
 		CASE(test_read_when_peer_is_older_or_silent_then_says_which),
+		CASE(test_read_when_many_nodes_ask_then_only_sent_replies_give_way),
+		CASE(test_read_when_the_reply_is_discarded_then_it_starts_again),
+		CASE(test_read_when_the_peer_stays_busy_then_says_so),
 		CASE(test_read_when_one_node_asks_too_much_then_others_are_served),
 		CASE(test_relay_when_a_query_has_an_envelope_then_it_takes_one_further_leg),
 		CASE(test_trend_when_reports_arrive_then_has_their_rates),
