@@ -427,8 +427,8 @@ static int explain(const struct mesh_setup *s, const struct mesh_answer *a, stru
 		return err_set(
 			e, -EXDEV,
 			"this mesh uses summaries, so the token must come from region %s: run "
-			"'edgectl mesh invite --fleet' on %s",
-			s->region, a->other);
+			"'edgectl mesh invite%s' on %s, or remove that node if it is lost",
+			s->region, s->token->is_fleet ? " --fleet" : "", a->other);
 	case MESH_BUSY:
 		return err_set(e, -EAGAIN,
 			       "too many machines have joined through that node without starting "

@@ -233,20 +233,39 @@ static enum mesh_refusal find_refusal(const struct admission *a, const struct ad
 	return conflict_with_pending(a, q);
 }
 
-/* The machine would form a second region of that name, because the first would never hear of it. The first node of a region has no
- * choice, and an ordinary token may be meant for a machine that gets its seeds by hand. */
-static bool needs_own_region(const struct admission_mesh *m, const struct admission_token *t,
+/* Must the machine meet this node of its region? A permanent node that is down may come back. */
+static bool must_meet(const struct admission_node *n, const struct mesh_question *q)
+{
+	bool is_alive = n->state == GOSSIP_ALIVE;
+
+	if (!node_id_cmp(&n->id, &q->id))
+		return false;
+	if (is_returning(q)) /* it still has its tunnels, and cannot get another token by itself */
+		return is_alive && !n->is_ephemeral;
+	return is_alive || !(n->is_ephemeral || (q->is_replacing && !strcmp(n->name, q->name)));
+}
+
+/* With summaries, only a region's first node can join through another region. A further one would form a second region of that
+ * name, because the first would never hear of it. ret_other is a node of that region, if possible a running one. */
+static bool needs_own_region(const struct admission *a, const struct admission_mesh *m,
 			     const struct mesh_question *q, char ret_other[MODEL_NAME_MAX])
 {
 	struct admission_node n;
 
-	for (size_t i = 0; t->is_fleet && q->region_sum && m->node_at(i, &n, m->arg); i++)
-		if (n.far_region_sum == q->region_sum && n.state == GOSSIP_ALIVE &&
-		    !n.is_ephemeral && !model_name_check(n.name)) {
+	if (!m->has_summaries || !q->region_sum || q->region_sum == m->region_sum)
+		return false;
+	for (size_t i = 0; i < a->joining_count && !is_returning(q); i++) {
+		const struct admission_joining *j = &a->joining[i];
+
+		if (j->region_sum == q->region_sum &&
+		    !has_endpoint(q, &j->peer.endpoint, j->peer.endpoint_port))
+			memcpy(ret_other, j->name, MODEL_NAME_MAX);
+	}
+	for (size_t i = 0; m->node_at(i, &n, m->arg); i++)
+		if (n.far_region_sum == q->region_sum && must_meet(&n, q) &&
+		    !model_name_check(n.name) && (!ret_other[0] || n.state == GOSSIP_ALIVE))
 			memcpy(ret_other, n.name, MODEL_NAME_MAX);
-			return true;
-		}
-	return false;
+	return ret_other[0];
 }
 
 static bool is_retransmission(const struct admission *a, const struct admission_joining *request)
@@ -265,6 +284,7 @@ bool admission_decide(struct admission *a, const struct admission_mesh *m,
 	struct admission_joining j = {.peer = {.addr = address_for(m, q),
 					       .endpoint = q->endpoint,
 					       .endpoint_port = q->endpoint_port},
+				      .region_sum = q->region_sum,
 				      .until_s = m->now_s + ADMISSION_JOINING_S};
 
 	memcpy(j.peer.wg_pub, q->wg_pub, MESH_KEY_BYTES);
@@ -279,7 +299,7 @@ bool admission_decide(struct admission *a, const struct admission_mesh *m,
 		if (!memcmp(a->joining[i].peer.wg_pub, q->wg_pub, MESH_KEY_BYTES))
 			a->joining[i] = a->joining[--a->joining_count];
 	ret_answer->refusal = t->left ? find_refusal(a, m, q, ret_answer->other) : MESH_USED_UP;
-	if (!ret_answer->refusal && needs_own_region(m, t, q, ret_answer->other))
+	if (!ret_answer->refusal && needs_own_region(a, m, q, ret_answer->other))
 		ret_answer->refusal = MESH_OTHER_REGION;
 	if (ret_answer->refusal)
 		return false;

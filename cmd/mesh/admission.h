@@ -35,6 +35,7 @@ struct admission_joining {
 	uint64_t until_s;
 	char name[MODEL_NAME_MAX]; /* "" = unknown */
 	uint8_t request_sum[16];   /* of the token and the request; identifies a retransmission */
+	uint32_t region_sum;	   /* from the request; the file does not keep it */
 };
 struct admission {
 	struct admission_token token[INVITES_MAX];
@@ -62,6 +63,7 @@ struct admission_mesh {
 	bool (*node_at)(size_t i, struct admission_node *ret_node, void *arg);
 	void *arg;
 	bool has_summaries;
+	uint32_t region_sum; /* hash32() of this node's region */
 };
 
 /* Drops expired tokens, and joining machines that have timed out or become nodes. Returns true if it dropped any. */

@@ -118,10 +118,13 @@ static bool node_at(size_t i, struct admission_node *ret_node, void *arg)
 /* The result lists no node of the view until look_at_nodes() is called. */
 static struct admission_mesh mesh_now(struct invites *v)
 {
+	const char *region = agent_self(v->cfg.agent)->region;
+
 	v->view = NULL;
 	return (struct admission_mesh){.cluster = v->cfg.cluster,
 				       .addr = v->cfg.addr,
 				       .has_summaries = v->cfg.has_summaries,
+				       .region_sum = hash32(region, strlen(region)),
 				       .now_s = now_s(),
 				       .node_at = node_at,
 				       .arg = v};

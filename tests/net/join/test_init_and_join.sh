@@ -50,6 +50,11 @@ on fra-1 edgectl --json mesh invite --fleet | jq -r .token >"$LAB_DIR/token"
 join_ams() { on "$1" edgectl mesh join "$(<"$LAB_DIR/token")" --region ams 2>&1; } # MACHINE
 ok "a region's first node joins through another region" join_ams ams-1
 soon eval 'on fra-1 edgectl node list | grep ams-1'
-ok '... but its second node is referred to the first' like "$(join_ams ams-2)" '*must come from region ams*on ams-1'
+ok '... but its second node is referred to the first' like "$(join_ams ams-2)" '*must come from region ams*--fleet? on ams-1,*'
+invite
+ok '... also with an ordinary token' like "$(join_ams ams-2)" '*must come from region ams*invite? on ams-1,*'
+ok '... which leaves no file or tunnel' is "$(on ams-2 sh -c 'ls /etc/edge | grep -E "(key|conf)$"; wg show interfaces')" ''
+on ams-1 edgectl --json mesh invite | jq -r .token >"$LAB_DIR/token"
+ok "... and the first node's token admits it" join_ams ams-2
 LAB_NODES=()
 tap_end

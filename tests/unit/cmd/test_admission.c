@@ -39,6 +39,13 @@ static const struct admission_node nodes[] = {
 	{.id = {{4}}, .name = "removed", .state = GOSSIP_DEAD, .is_removed = true},
 	{.id = {{5}}, .name = "vanished", .state = GOSSIP_DEAD, .is_ephemeral = true},
 	{.id = {{6}}, .name = "far", .state = GOSSIP_ALIVE, .far_region_sum = 77},
+	{.id = {{16}}, .name = "far-dead", .state = GOSSIP_DEAD, .far_region_sum = 78},
+	{.id = {{17}}, .name = "far-worker", .is_ephemeral = true, .far_region_sum = 79},
+	{.id = {{18}},
+	 .name = "far-vanished",
+	 .state = GOSSIP_DEAD,
+	 .is_ephemeral = true,
+	 .far_region_sum = 80},
 };
 static struct admission admission;
 static struct admission_mesh mesh;
@@ -386,16 +393,47 @@ static void test_return_when_the_successor_is_down_then_refused(void **state)
 	assert_int_equal(request(0, q), MESH_ADMITTED);
 }
 
-static void test_fleet_token_when_the_region_is_another_one_then_refused(void **state)
+static void test_region_when_it_has_nodes_elsewhere_then_refused(void **state)
 {
-	struct mesh_question q = {.wg_pub = {20}, .region_sum = 77};
+	static const struct {
+		struct mesh_question q;
+		const char *other; /* "" = admitted */
+	} rows[] = {
+		{{.region_sum = 77}, "far"},
+		{{.region_sum = 78}, "far-dead"},
+		{{.region_sum = 78, .name = "far-dead", .is_replacing = true}, ""},
+		{{.region_sum = 78, .id = {{16}}}, ""},
+		{{.region_sum = 79}, "far-worker"},
+		{{.region_sum = 80}, ""},
+		{{.region_sum = 81}, ""},
+	};
+
+	for (size_t i = 0; i < 2 * COUNT(rows); i++) {
+		struct mesh_question q = rows[i / 2].q;
+		const char *other = rows[i / 2].other;
+
+		setup(state);
+		mesh.has_summaries = true;
+		admission.token[0].is_fleet = i % 2;
+		q.wg_pub[0] = 20;
+		assert_int_equal(request(0, q), other[0] ? MESH_OTHER_REGION : MESH_ADMITTED);
+		if (other[0])
+			assert_string_equal(answer.other, other);
+	}
+}
+
+static void test_region_when_its_first_node_is_joining_then_refused(void **state)
+{
+	struct mesh_question one = {.wg_pub = {20}, .name = "one", .region_sum = 81};
+	struct mesh_question two = {.wg_pub = {21}, .name = "two", .region_sum = 81};
 
 	(void)state;
-	admission.token[0].is_fleet = true;
-	assert_int_equal(request(0, q), MESH_OTHER_REGION);
-	assert_string_equal(answer.other, "far");
-	q.region_sum++; /* the first node of its region */
-	assert_int_equal(request(0, q), MESH_ADMITTED);
+	mesh.has_summaries = true;
+	assert_int_equal(request(0, one), MESH_ADMITTED);
+	assert_int_equal(request(1, two), MESH_OTHER_REGION);
+	assert_string_equal(answer.other, "one");
+	mesh.region_sum = 81;
+	assert_int_equal(request(1, two), MESH_ADMITTED); /* the token still has its one use */
 }
 
 static void test_replace_when_the_node_runs_then_refused(void **state)
@@ -455,7 +493,8 @@ int main(void)
 		T(test_return_when_asked_then_only_the_own_address_in_the_mesh),
 		T(test_name_when_an_ephemeral_node_has_vanished_then_free),
 		T(test_return_when_the_successor_is_down_then_refused),
-		T(test_fleet_token_when_the_region_is_another_one_then_refused),
+		T(test_region_when_it_has_nodes_elsewhere_then_refused),
+		T(test_region_when_its_first_node_is_joining_then_refused),
 		T(test_replace_when_the_node_runs_then_refused),
 		T(test_token_when_reverse_then_its_endpoint_survives_a_restart),
 		T(test_endpoint_when_mistyped_then_not_taken_for_a_name),
