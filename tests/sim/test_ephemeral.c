@@ -223,6 +223,79 @@ static void test_summary_when_a_new_node_misses_its_region_then_the_regions_own_
 	sim_seeds(2, join_without_tunnels);
 }
 
+/* The new node has the later generation, and therefore the higher version. */
+static void join_beside_one_node(uint64_t seed)
+{
+	struct sim *s = start(seed, true, 8);
+
+	sim_off(s, 5);
+	run(s, 10000);
+	set_tenure(s, 2, 5, GOSSIP_FORGOTTEN);
+	converge(s);
+	isolate_in_region(s, 8);
+	sim_start(s, 8);
+	assert_int_equal(sim_put(s, 8, SIM_KIND, "backend", 8, true), 0);
+	keeps_summary_of(s, 2, 30000);
+	assert_memory_equal(&region_find(s->node[0].core, s->node[2].core->cfg.region)->counts,
+			    &s->node[2].id, NODE_ID_BYTES);
+	sim_heal(s);
+	converge(s);
+	sim_free(s);
+}
+
+static void test_summary_when_a_stranded_node_is_younger_then_the_regions_own_stays(void **state)
+{
+	(void)state;
+	sim_seeds(4, join_beside_one_node);
+}
+
+/* A removal raises the version of every summary, and the stranded node has it first. */
+static void remove_while_stranded(uint64_t seed)
+{
+	struct sim *s = start(seed, true, 8);
+
+	run(s, 3000);
+	isolate_in_region(s, 8);
+	sim_start(s, 8);
+	run(s, 10000);
+	assert_int_equal(
+		sim_put(s, 8, RECORD_KIND_REMOVAL, "0123456789abcdef0123456789abcdef", 1, true), 0);
+	assert_int_equal(sim_put(s, 8, SIM_KIND, "backend", 8, true), 0);
+	keeps_summary_of(s, 2, 20000);
+	sim_free(s);
+}
+
+static void test_summary_when_a_stranded_node_has_a_removal_then_the_regions_own_stays(void **state)
+{
+	(void)state;
+	sim_seeds(4, remove_while_stranded);
+}
+
+static void restart_while_isolated(uint64_t seed)
+{
+	struct sim *s = start(seed, true, NODES);
+
+	is_ephemeral[5] = is_ephemeral[8] = false;
+	isolate_in_region(s, 8);
+	run(s, 20000);
+	sim_off(s, 8);
+	sim_start(s, 8);
+	run(s, 10000);
+	assert_int_equal(sim_put(s, 2, SIM_KIND, "backend", 99, true), 0);
+	run(s, 5000);
+	keeps_summary_of(s, 2, 5000);
+	sim_heal(s);
+	converge(s);
+	sim_free(s);
+}
+
+static void
+test_summary_when_an_isolated_node_restarts_then_the_regions_changes_arrive(void **state)
+{
+	(void)state;
+	sim_seeds(4, restart_while_isolated);
+}
+
 static void lose_the_region(uint64_t seed)
 {
 	struct sim *s = start(seed, true, NODES);
@@ -302,6 +375,12 @@ int main(void)
 			test_summary_when_only_ephemeral_nodes_live_then_other_regions_take_it),
 		cmocka_unit_test(
 			test_region_when_its_lowest_node_only_sends_then_its_neighbour_counts),
+		cmocka_unit_test(
+			test_summary_when_a_stranded_node_is_younger_then_the_regions_own_stays),
+		cmocka_unit_test(
+			test_summary_when_a_stranded_node_has_a_removal_then_the_regions_own_stays),
+		cmocka_unit_test(
+			test_summary_when_an_isolated_node_restarts_then_the_regions_changes_arrive),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

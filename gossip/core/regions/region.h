@@ -8,6 +8,7 @@
  * region_values.c     values in chunks, asked for and passed on; lists compared within a region
  * region_detour.c     news of a region that only a third region reaches
  * region_epoch.c      keeps the version of this region's summary rising when ephemeral nodes go
+ * region_parts.c      which part of a split region speaks for it
  * region_receipts.c   which shared records all members of another region hold
  * region_schedule.c   when what is due; shared records on their way to other regions
  *
@@ -27,7 +28,8 @@
 #define REGION_KEY_STATE "state"
 #define REGION_KEY_VIEW "view"
 #define REGION_SLOTS 4
-#define REGION_CUTS_MAX 8 /* more would not fit into a poll */
+#define REGION_CUTS_MAX 8   /* more would not fit into a poll */
+#define REGION_COLD_MS 6000 /* a new delegate may have to wait for its tunnels */
 #define REGION_SPEAKERS GOSSIP_SENDERS_MAX
 
 /* ---- words (region_state.c) */
@@ -38,10 +40,13 @@ struct region_word { /* key "state" */
 	struct node_id lowest[REGION_SPEAKERS];
 	size_t lowest_count;
 	uint64_t live;
+	uint64_t writers; /* nodes whose records its summary covers; 0 from an older release */
 	uint32_t cut_be
 		[REGION_CUTS_MAX]; /* hashes of the regions that it reaches only through a third */
 	size_t cut_count;
 };
+bool region_word_calls_down(const struct region_word *w, const struct node_id *id);
+bool region_word_has_delegate(const struct region_word *w, const struct node_id *id);
 int region_word_encode(const struct region_word *w, uint8_t *buf, size_t cap);
 int region_word_decode(const uint8_t *buf, size_t len, struct region_word *ret_word);
 
@@ -255,13 +260,21 @@ uint64_t region_cuts(const struct gossip_core *c, const struct region *r);
 void region_on_departure(struct gossip_core *c);
 /* Another region holds this version of our summary. */
 void region_on_own_version(struct gossip_core *c, const struct gossip_version *held);
+/* Returns the new epoch record, or NULL if none is due. Also in flat mode. */
+const struct rec *region_write_epoch(struct gossip_core *c);
+bool region_is_own_epoch(const struct gossip_core *c, const struct record *r);
+
+/* region_parts.c */
 /* Does this node hear a delegate of `r` that does not count `id` among the delegates? Then `id` must not learn which version of
  * its summary this node holds, or it would replace the summary of the nodes that it cannot reach. */
 bool region_has_rival(const struct gossip_core *c, const struct region *r,
 		      const struct node_id *id);
-/* Returns the new epoch record, or NULL if none is due. Also in flat mode. */
-const struct rec *region_write_epoch(struct gossip_core *c);
-bool region_is_own_epoch(const struct gossip_core *c, const struct record *r);
+/* Is this node of `r` outside the region's main part, and without that part's records? */
+bool region_is_stranded(const struct gossip_core *c, const struct region *r,
+			const struct node_id *id);
+/* False for a node of `r` that is stranded, or that the majority of its region calls down. */
+bool region_takes_summary_from(const struct gossip_core *c, const struct region *r,
+			       const struct node_id *id);
 
 /* region_receipts.c */
 /* Into a message for `s`, which may be NULL. */

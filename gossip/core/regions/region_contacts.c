@@ -11,7 +11,6 @@
 #define HEARD_MS 4000  /* a speaker that was heard so lately lives */
 #define SILENT_MS 1500 /* beside the time that a suspicion takes: the next probe must come first */
 #define SUSPICION_MS 1500
-#define COLD_MS 6000 /* who has just begun to ask may have to wait for tunnels */
 
 struct region_slot *region_slot_of(const struct gossip_core *c, const struct node_id *id,
 				   struct region **ret_region)
@@ -49,10 +48,7 @@ static bool names(const struct region_slot *x, const struct node_id *id)
 
 	if (region_word_decode(rblob_value(x->state), x->state->value_len, &w))
 		return false;
-	for (size_t i = 0; i < w.down_count; i++)
-		if (memcmp(w.down[i], id->b, sizeof(w.down[i])) == 0)
-			return true;
-	return false;
+	return region_word_calls_down(&w, id);
 }
 
 /* How many others that we hear say that it is down. */
@@ -109,7 +105,7 @@ bool region_is_silent(const struct gossip_core *c, const struct region *r)
 	if (r->heard_ms > from)
 		from = r->heard_ms;
 	else
-		from += COLD_MS;
+		from += REGION_COLD_MS;
 	return c->now_ms > from + silence_limit_ms(c, r);
 }
 
@@ -186,10 +182,7 @@ static bool is_named(const struct region *r, const struct node_id *id)
 		return true;
 	if (!s || region_word_decode(rblob_value(s->state), s->state->value_len, &w))
 		return false;
-	for (size_t i = 0; i < w.lowest_count; i++)
-		if (node_id_cmp(&w.lowest[i], id) == 0)
-			return true;
-	return false;
+	return region_word_has_delegate(&w, id);
 }
 
 /* May a new one take its place? One that is not named must go for one that is; who says that he doesn't speak, for any that is

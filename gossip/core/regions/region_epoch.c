@@ -57,24 +57,6 @@ void region_on_own_version(struct gossip_core *c, const struct gossip_version *h
 	rs->epoch.outdone_ms = 0;
 }
 
-bool region_has_rival(const struct gossip_core *c, const struct region *r, const struct node_id *id)
-{
-	struct region_word w;
-
-	for (const struct region_slot *s = r->slot; s < r->slot + REGION_SLOTS; s++) {
-		size_t i = 0;
-
-		if (!s->state || !region_is_heard(c, s) ||
-		    region_word_decode(rblob_value(s->state), s->state->value_len, &w))
-			continue;
-		while (i < w.lowest_count && node_id_cmp(&w.lowest[i], id) != 0)
-			i++;
-		if (i == w.lowest_count)
-			return true;
-	}
-	return false;
-}
-
 const struct rec *region_write_epoch(struct gossip_core *c)
 {
 	const uint8_t *key = (const uint8_t *)c->cfg.region;

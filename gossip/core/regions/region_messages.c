@@ -178,14 +178,29 @@ static void measure(struct gossip_core *c, struct region_slot *s)
 	reach_on_sample(c, s->m, false);
 }
 
-static void take_entries(struct gossip_core *c, const struct node_id *from,
+/* `of` is the sender's region, or NULL if that is unknown. Members and third regions pass on only what they have accepted. */
+static bool is_source(const struct gossip_core *c, const struct region *r, const struct region *of,
+		      const struct node_id *sender)
+{
+	return !r || r == c->regions->r[0] || (of && of != r) ||
+	       region_takes_summary_from(c, r, sender);
+}
+
+static void take_entries(struct gossip_core *c, const struct region *of, const struct node_id *from,
 			 const struct gossip_addr *addr, const struct wire_msg *msg)
 {
 	struct wire_list l = msg->regions;
 	struct wire_region x;
 
-	while (wire_next_region(&l, &x))
-		region_on_entry(c, &x, from, addr);
+	while (wire_next_region(&l, &x)) {
+		struct region *r = region_find(c, x.name);
+
+		if (is_source(c, r, of, from))
+			region_on_entry(c, &x, from, addr);
+		else if (!node_id_cmp(&r->newest_from, from))
+			r->behind_ms =
+				0; /* the version that it has announced is no longer awaited */
+	}
 }
 
 /* Have they the shared records that we have? */
@@ -228,7 +243,7 @@ static void on_region(struct gossip_core *c, struct region *r, struct region_slo
 		r->answered_ms = c->now_ms;
 	/* A sender that does not hear this node cannot be asked for its summary. */
 	if (!s || !region_is_detoured(c, r))
-		take_entries(c, id, addr, msg);
+		take_entries(c, r, id, addr, msg);
 	if (s && msg->has_digest) {
 		region_on_receipt(c, s, msg);
 		compare_shared(c, s, msg);
@@ -323,7 +338,8 @@ void region_on_foreign(struct gossip_core *c, struct region *r, const struct nod
 		region_on_detour(c, s, msg);
 	else if (msg->type == WIRE_REGION)
 		on_region(c, r, s, id, from, msg);
-	else if (s && msg->type == WIRE_SUMMARY && of && (of == r || region_is_detoured(c, of)))
+	else if (s && msg->type == WIRE_SUMMARY && of &&
+		 (of == r ? region_takes_summary_from(c, r, id) : region_is_detoured(c, of)))
 		region_on_chunk(c, of, id, &msg->summary);
 	else if (s && msg->type == WIRE_SYNC && msg->buckets)
 		shared_on_buckets(c, s->m, msg->buckets);

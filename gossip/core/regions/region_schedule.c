@@ -22,11 +22,36 @@
 
 /* ---- what we say */
 
+/* Dormant writers count, because the summary lists them until they are forgotten. */
+static uint64_t count_writers(const struct gossip_core *c)
+{
+	uint64_t count = 1;
+
+	for (const struct origin *o = c->records->origins; o; o = o->hh.next)
+		count += o != c->records->own && o->stored_count > 0 && !o->is_removed;
+	return count;
+}
+
+/* A new number of writers can wait for the next poll, so that a join causes only one round of extra polls. */
+static bool needs_polls(const struct gossip_core *c, const struct region_word *w)
+{
+	const struct rec *said = region_word_of(c, &c->self->id, REGION_KEY_STATE);
+	struct region_word was;
+
+	if (!said || region_word_decode(rblob_value(said->blob), said->blob->value_len, &was) ||
+	    was.writers == w->writers)
+		return true;
+	was.writers = w->writers;
+	return memcmp(&was, w, sizeof(was)) != 0;
+}
+
 static void say_state(struct gossip_core *c)
 {
-	struct region_word w = {.live = c->members->state_count[GOSSIP_ALIVE]};
+	struct region_word w = {.live = c->members->state_count[GOSSIP_ALIVE],
+				.writers = count_writers(c)};
 	uint8_t buf[RECORD_VALUE_MAX];
 	struct member *low[REGION_SPEAKERS];
+	bool is_hurried;
 	int len;
 
 	w.lowest_count = region_lowest(c, low);
@@ -42,11 +67,14 @@ static void say_state(struct gossip_core *c)
 	for (size_t i = 1; i < c->regions->count && w.cut_count < REGION_CUTS_MAX; i++)
 		if (c->now_ms < c->regions->r[i]->cut_until_ms)
 			w.cut_be[w.cut_count++] = htonl(c->regions->r[i]->hash);
+	is_hurried = needs_polls(c, &w);
 	len = region_word_encode(&w, buf, sizeof(buf));
 	if (len > 0 &&
 	    own_write(c, REGION_KIND, (const uint8_t *)REGION_KEY_STATE, strlen(REGION_KEY_STATE),
-		      buf, (size_t)len, false, w.cut_count > 0) > 0)
-		c->regions->is_hurried = c->regions->is_dirty = true;
+		      buf, (size_t)len, false, w.cut_count > 0) > 0) {
+		c->regions->is_hurried |= is_hurried;
+		c->regions->is_dirty = true;
+	}
 }
 
 /* Lower is better. A delegate that sends but does not receive calls all its members down. */
@@ -69,7 +97,8 @@ static const struct region_slot *speaker_of(const struct gossip_core *c, const s
 		const struct region_slot *s = &r->slot[k];
 		int doubt;
 
-		if (!s->state || !region_is_heard(c, s) || table_is_removed(c, &s->m->id))
+		if (!s->state || !region_is_heard(c, s) || table_is_removed(c, &s->m->id) ||
+		    region_is_stranded(c, r, &s->m->id))
 			continue;
 		doubt = doubt_of(c, r, s);
 		if (low && (doubt != low_doubt ? doubt > low_doubt

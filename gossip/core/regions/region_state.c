@@ -10,13 +10,29 @@ static bool is_key(const char *key, size_t len, char want)
 	return len == 1 && key[0] == want;
 }
 
+bool region_word_calls_down(const struct region_word *w, const struct node_id *id)
+{
+	for (size_t i = 0; i < w->down_count; i++)
+		if (memcmp(w->down[i], id->b, sizeof(w->down[i])) == 0)
+			return true;
+	return false;
+}
+
+bool region_word_has_delegate(const struct region_word *w, const struct node_id *id)
+{
+	for (size_t i = 0; i < w->lowest_count; i++)
+		if (node_id_cmp(&w->lowest[i], id) == 0)
+			return true;
+	return false;
+}
+
 int region_word_encode(const struct region_word *w, uint8_t *buf, size_t cap)
 {
 	struct mp_buf b = {.p = buf, .cap = cap};
 	msgpack_packer pk;
 
 	msgpack_packer_init(&pk, &b, mp_buf_write);
-	msgpack_pack_map(&pk, w->cut_count ? 4 : 3);
+	msgpack_pack_map(&pk, w->cut_count ? 5 : 4);
 	if (w->cut_count) {
 		msgpack_pack_str_with_body(&pk, "c", 1);
 		msgpack_pack_bin_with_body(&pk, w->cut_be, w->cut_count * sizeof(w->cut_be[0]));
@@ -27,6 +43,8 @@ int region_word_encode(const struct region_word *w, uint8_t *buf, size_t cap)
 	msgpack_pack_bin_with_body(&pk, w->lowest, w->lowest_count * sizeof(w->lowest[0]));
 	msgpack_pack_str_with_body(&pk, "n", 1);
 	msgpack_pack_uint64(&pk, w->live);
+	msgpack_pack_str_with_body(&pk, "w", 1);
+	msgpack_pack_uint64(&pk, w->writers);
 	return b.is_full ? -EMSGSIZE : (int)b.len;
 }
 
@@ -61,6 +79,9 @@ int region_word_decode(const uint8_t *buf, size_t len, struct region_word *ret_w
 			memcpy(w.cut_be, data, n);
 		} else if (is_key(key, n, 'n')) {
 			if (mp_read_uint(&m, GOSSIP_MEMBERS_MAX, &w.live))
+				return -EBADMSG;
+		} else if (is_key(key, n, 'w')) {
+			if (mp_read_uint(&m, UINT32_MAX, &w.writers))
 				return -EBADMSG;
 		} else if (mp_skip(&m)) {
 			return -EBADMSG;
