@@ -86,29 +86,6 @@ static void add_backend_problems(struct agent *a, struct problem_list *l)
 	}
 }
 
-static bool is_of_return(const struct problem_entry *e)
-{
-	return e->id == PROBLEM_NODE_REFUSED || e->id == PROBLEM_RETURN_FAILED;
-}
-
-/* The failure of this ephemeral node's last attempt to return, or NULL. edgefwd does not know when the node is back. */
-static const struct problem_entry *return_problem(const struct agent *a)
-{
-	const struct problem_list *told = &a->link->fwd_problems;
-
-	for (size_t i = 0; a->link->ephemeral.return_ms && i < told->count; i++)
-		if (is_of_return(&told->entry[i]))
-			return &told->entry[i];
-	return NULL;
-}
-
-static bool is_refused(const struct agent *a)
-{
-	const struct problem_entry *e = return_problem(a);
-
-	return e && e->id == PROBLEM_NODE_REFUSED;
-}
-
 /* Connected, but its loop stands still: nothing of what edgefwd keeps is kept. */
 static void add_forwarder_problem(struct agent *a, struct problem_list *l)
 {
@@ -119,9 +96,7 @@ static void add_forwarder_problem(struct agent *a, struct problem_list *l)
 			    a->link->fwd_text);
 		return;
 	}
-	for (size_t i = 0; i < a->link->fwd_problems.count; i++)
-		if (!is_of_return(&a->link->fwd_problems.entry[i]))
-			problem_insert(l, &a->link->fwd_problems.entry[i]);
+	problem_list_merge(l, &a->link->fwd_problems);
 	beat_s = a->maps->mapw ? mapw_edgefwd_beat(a->maps->mapw) : 0;
 	if (beat_s && now_s > beat_s + BEAT_SILENT_S)
 		problem_add(l, PROBLEM_FORWARDER_STUCK, NULL,
@@ -379,7 +354,7 @@ static void add_own_problems(struct agent *a, struct problem_list *l)
 			    a->maps->is_map_part ? " in full" : "", a->maps->map_text);
 	if (a->cfg.fwd_socket)
 		add_forwarder_problem(a, l);
-	if (a->view->contact == ROUTE_ALONE && !is_refused(a))
+	if (a->view->contact == ROUTE_ALONE)
 		problem_add(l, PROBLEM_NODE_ISOLATED, NULL, "no other node answers this one");
 	if (a->view->is_stale && a->cfg.self.is_edge)
 		problem_add(l, PROBLEM_EDGE_STALE, NULL,
@@ -433,6 +408,15 @@ static bool has_started(const struct agent *a)
 	return a->loop && !a->is_closing && agent_now_ms(a) >= a->opened_ms + 1000;
 }
 
+/* The other nodes only seem silent to a node that they refuse, and its view of them is outdated. */
+static void list_while_refused(const struct problem_list *local, struct problem_list *all)
+{
+	problem_list_clear(all);
+	for (size_t i = 0; i < local->count; i++)
+		if (local->entry[i].id != PROBLEM_NODE_ISOLATED)
+			problem_insert(all, &local->entry[i]);
+}
+
 static void update_problems(struct agent *a)
 {
 	struct agent_status *st = &a->shell->status;
@@ -456,12 +440,10 @@ static void update_problems(struct agent *a)
 	agent_validate(a, AGENT_ROUTE_PROBLEMS | AGENT_FILTER_PROBLEMS);
 	problem_list_clear(&st->own);
 	add_own_problems(a, &st->own);
-	if (return_problem(a))
-		problem_insert(&local, return_problem(a));
+	problem_list_merge(&local, &a->link->ephemeral.failure);
 	problem_list_merge(&local, &st->own);
-	if (is_refused(a)) { /* The other nodes only seem dead, and the view of them is outdated. */
-		problem_list_clear(&st->all);
-		problem_list_merge(&st->all, &local);
+	if (local.count && local.entry[0].id == PROBLEM_NODE_REFUSED) {
+		list_while_refused(&local, &st->all);
 	} else {
 		add_unpublished_problems(a, &local);
 		problems_of_mesh(&facts, &st->of_view, &local, &st->all);
@@ -589,6 +571,7 @@ void agent_status_free(struct agent *a)
 	problems_of_view_clear(&a->shell->status.of_view);
 	problem_list_clear(&a->link->fwd_problems);
 	problem_list_clear(&a->link->fwd_arriving);
+	problem_list_clear(&a->link->ephemeral.failure);
 	for (size_t i = 0; i < AGENT_ENGINES_MAX; i++)
 		problem_list_clear(&a->ops->engine[i].problems);
 }

@@ -181,6 +181,7 @@ static void ask_to_return(struct agent *a)
 
 	if (!a->cfg.self.ephemeral_s || !a->link->is_fwd_up || reaches_permanent_node(a)) {
 		*due_ms = 0;
+		problem_list_clear(&a->link->ephemeral.failure);
 		return;
 	}
 	if (*due_ms && now_ms < *due_ms)

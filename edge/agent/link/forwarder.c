@@ -15,6 +15,21 @@ int agent_fwd_ask(struct agent *a, struct fwd_msg *msg)
 	return fwd_send(a->link->fwd, msg);
 }
 
+/* A failed return is kept apart, because only edged knows when the node is back. */
+static void keep_problems(struct link_state *link, const struct problem_list *l)
+{
+	problem_list_clear(&link->fwd_problems);
+	problem_list_clear(&link->ephemeral.failure);
+	for (size_t i = 0; i < l->count; i++) {
+		const struct problem_entry *e = &l->entry[i];
+
+		if (e->id != PROBLEM_NODE_REFUSED && e->id != PROBLEM_RETURN_FAILED)
+			problem_insert(&link->fwd_problems, e);
+		else if (link->ephemeral.return_ms)
+			problem_insert(&link->ephemeral.failure, e);
+	}
+}
+
 /* edgefwd sends one problem in each reply. */
 static void take_problem(struct agent *a, uint8_t index, const struct fwd_msg *reply)
 {
@@ -36,8 +51,7 @@ static void take_problem(struct agent *a, uint8_t index, const struct fwd_msg *r
 				    &next); /* if the queue is full, the next round starts again */
 		return;
 	}
-	problem_list_clear(&a->link->fwd_problems);
-	problem_list_merge(&a->link->fwd_problems, l);
+	keep_problems(a->link, l);
 }
 
 /* ---- growth */

@@ -71,6 +71,7 @@ struct agent_ephemeral {
 	uint64_t met_ms;      /* when another member was first heard; 0 = not yet */
 	uint64_t searched_ms; /* agent.record_ms at the last search for records without a member */
 	uint64_t return_ms;   /* of the next attempt to return; 0 = none is needed */
+	struct problem_list failure; /* of the last attempt, while another one is needed */
 };
 
 struct link_state {
