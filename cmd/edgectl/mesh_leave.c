@@ -89,7 +89,7 @@ int mesh_leave(const struct ectl_line *l, struct ctl_client *none, enum ectl_exi
 	static const char *const files[] = {
 		"/etc/edge/edge.conf",	   "/etc/edge/cluster.key",	  "/etc/edge/wireguard.key",
 		"/etc/edge/edge.conf.new", "/etc/edge/wireguard.key.new", "/etc/edge/mesh/peers",
-		"/etc/edge/mesh/outbound", "/etc/edge/join.token"};
+		"/etc/edge/mesh/outbound", "/etc/edge/join.token",	  MODEL_TOKEN_ID_FILE};
 	const char *const leave[] = {"systemctl", "kill", "-s", "TERM", "edged", NULL};
 	const char *const stop[] = {"systemctl", "disable",	     "--now", "--no-block", "edged",
 				    "edgefwd",	 "edgeproxy.socket", NULL};

@@ -215,20 +215,44 @@ int mesh_write_file(const char *name, mode_t mode, const char *text, struct err 
 	return write_file_of(0, name, mode, text, e);
 }
 
-int mesh_keep_token(const struct mesh_token *t, struct err *e)
+/* Returns 1 if it has written the file, and 0 if the file had this text. A missing file counts as empty. */
+static int update_file(const char *name, mode_t mode, const char *text, struct err *e)
 {
-	char text[MESH_TOKEN_TEXT], kept[MESH_TOKEN_TEXT] = "";
+	char kept[MESH_TOKEN_TEXT] = "";
 	int rc = 0;
 
-	mesh_token_write(t, text);
-	(void)file_read(MESH_TOKEN_FILE, 0, kept, sizeof(kept)); /* it may be missing */
+	(void)file_read(name, 0, kept, sizeof(kept)); /* it may be missing */
 	if (strcmp(text, kept) != 0)
-		rc = file_create(MESH_TOKEN_FILE, text, strlen(text),
-				 (struct file_options){.mode = 0600, .flags = FILE_REPLACE})
+		rc = file_create(name, text, strlen(text),
+				 (struct file_options){.mode = mode, .flags = FILE_REPLACE})
 			     ?: 1;
-	explicit_bzero(text, sizeof(text));
 	explicit_bzero(kept, sizeof(kept));
-	return rc < 0 ? err_set(e, rc, "cannot write " MESH_TOKEN_FILE ": %s", strerror(-rc)) : rc;
+	return rc < 0 ? err_set(e, rc, "cannot write %s: %s", name, strerror(-rc)) : rc;
+}
+
+int mesh_keep_token(const struct mesh_token *t, struct err *e)
+{
+	char text[MESH_TOKEN_TEXT], id[INVITE_ID_TEXT] = "";
+	uint8_t pub[MESH_KEY_BYTES];
+	int rc;
+
+	mesh_token_write(t, text);
+	rc = update_file(MESH_TOKEN_FILE, 0600, text, e);
+	explicit_bzero(text, sizeof(text));
+	if (rc < 0)
+		return rc;
+	if (t->is_fleet) {
+		mesh_key_pub(t->secret, pub);
+		invite_id(pub, id);
+	}
+	return update_file(MODEL_TOKEN_ID_FILE, 0644, id, e) ?: rc;
+}
+
+/* Only an ephemeral node has these files. */
+static void forget_token(void)
+{
+	(void)unlink(MESH_TOKEN_FILE);
+	(void)unlink(MODEL_TOKEN_ID_FILE);
 }
 
 static void write_list(FILE *f, const char *key, const struct ectl_texts *list)
@@ -366,7 +390,7 @@ int mesh_setup_write(const struct mesh_setup *s, struct err *e)
 	if (!rc && rename(path[NEW_CONF], MESH_CONF))
 		rc = err_set(e, -errno, "cannot write " MESH_CONF ": %s", strerror(errno));
 	if (rc)
-		(void)unlink(MESH_TOKEN_FILE); /* only an ephemeral node has one */
+		forget_token();
 	while (rc && made > 0)
 		unlink(path[--made]);
 	(void)sigprocmask(SIG_SETMASK, &before, NULL);
@@ -541,7 +565,7 @@ int mesh_setup_rewrite(const struct mesh_node_options *o, const struct mesh_toke
 	if (rc)
 		return err_set(e, rc, "cannot write " MESH_CONF ": %s", strerror(-rc));
 	if (!o->ephemeral_s)
-		(void)unlink(MESH_TOKEN_FILE); /* only an ephemeral node has one */
+		forget_token();
 	return 1;
 }
 

@@ -3,7 +3,6 @@
 #include "cmd/edgectl/mesh.h"
 
 #include <errno.h>
-#include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -240,23 +239,19 @@ static bool hears_another_node(const msgpack_object *nodes)
 	return false;
 }
 
-/* A token's id is the start of its public key. */
 static bool is_revoked(struct ctl_client *c, const struct mesh_token *t, struct err *e)
 {
-	char key[2 * MESH_KEY_BYTES + 1];
+	char id[INVITE_ID_TEXT];
 	const msgpack_object *result;
 	uint8_t pub[MESH_KEY_BYTES];
 
 	mesh_key_pub(t->secret, pub);
-	sodium_bin2hex(key, sizeof(key), pub, sizeof(pub));
+	invite_id(pub, id);
 	if (ectl_call(c, "mesh.tokens", &(struct ctl_args){0}, &result, e))
 		return false;
-	for (size_t i = 0; i < ectl_count(result, "tokens"); i++) {
-		const char *id = ectl_str(ectl_at(result, "tokens", i), "id");
-
-		if (!strncmp(key, id, strlen(id)))
+	for (size_t i = 0; i < ectl_count(result, "tokens"); i++)
+		if (!strcmp(id, ectl_str(ectl_at(result, "tokens", i), "id")))
 			return false;
-	}
 	return true;
 }
 

@@ -2,13 +2,7 @@
 #include "cmd/mesh/fleet.h"
 
 #include <errno.h>
-#include <sodium.h>
 #include <string.h>
-
-void invite_id(const uint8_t wg_pub[MESH_KEY_BYTES], char ret_id[INVITE_ID_TEXT])
-{
-	sodium_bin2hex(ret_id, INVITE_ID_TEXT, wg_pub, (INVITE_ID_TEXT - 1) / 2);
-}
 
 void fleet_load(struct fleet *f)
 {

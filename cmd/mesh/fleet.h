@@ -8,7 +8,6 @@
 
 #include "cmd/mesh/admission.h"
 
-#define INVITE_ID_TEXT 9
 #define FLEET_TOKEN_S_MAX (366 * 86400)
 
 struct fleet {
@@ -20,8 +19,6 @@ struct fleet {
 	} token[ADMISSION_FLEET_MAX];
 	size_t count;
 };
-
-void invite_id(const uint8_t wg_pub[MESH_KEY_BYTES], char ret_id[INVITE_ID_TEXT]);
 
 /* Reads the tokens from the records again. */
 void fleet_load(struct fleet *f);

@@ -410,6 +410,11 @@ void mesh_key_pub(const uint8_t secret[MESH_KEY_BYTES], uint8_t ret_pub[MESH_KEY
 	(void)crypto_scalarmult_base(ret_pub, secret); /* never fails */
 }
 
+void invite_id(const uint8_t wg_pub[MESH_KEY_BYTES], char ret_id[INVITE_ID_TEXT])
+{
+	sodium_bin2hex(ret_id, INVITE_ID_TEXT, wg_pub, (INVITE_ID_TEXT - 1) / 2);
+}
+
 void mesh_key_new(uint8_t ret_secret[MESH_KEY_BYTES], uint8_t ret_pub[MESH_KEY_BYTES])
 {
 	struct ip_addr addr = {0};

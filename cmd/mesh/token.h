@@ -117,4 +117,8 @@ const char *mesh_key_text(const uint8_t key[MESH_KEY_BYTES], char buf[MESH_KEY_T
 bool mesh_key_read(const char *text, uint8_t ret_key[MESH_KEY_BYTES]); /* a line's end may follow */
 void mesh_key_pub(const uint8_t secret[MESH_KEY_BYTES], uint8_t ret_pub[MESH_KEY_BYTES]);
 
+/* A token's id is the start of its public key. */
+#define INVITE_ID_TEXT 9
+void invite_id(const uint8_t wg_pub[MESH_KEY_BYTES], char ret_id[INVITE_ID_TEXT]);
+
 #endif

@@ -9,9 +9,10 @@
 #include "edge/agent/quarantine/quarantine.h"
 
 struct agent_status {
-	struct problem_list own;    /* what only this node can see */
-	struct problem_list reach;  /* connectivity findings, as of reach_ms */
-	struct problem_list tokens; /* fleet tokens that admit no machine, as of tokens_ms */
+	struct problem_list own;       /* what only this node can see */
+	struct problem_list reach;     /* connectivity findings, as of reach_ms */
+	struct problem_list tokens;    /* fleet tokens that admit no machine, as of tokens_ms */
+	struct problem_list own_token; /* the same for the token of this node's return */
 	uint64_t tokens_ms;
 	struct view_problems of_view;
 	struct problem_list all; /* the result of agent_problems() */

@@ -5,7 +5,6 @@
 
 #include "edge/agent/shell.h"
 #include "edge/base/log.h"
-#include "edge/model/fleet_token.h"
 #include "edge/model/share.h"
 #include "gossip/core/connectivity/reach_text.h"
 
@@ -201,53 +200,19 @@ static void add_reach_problems(struct agent *a, struct problem_list *l)
 	problem_list_merge(l, &st->reach);
 }
 
-/* A summary omits nodes, so only the issuer's region can tell that a token has none. */
-static bool is_token_unusable(const struct route_view *v, const struct model_fleet_token *t)
-{
-	bool has_summary = false, has_issuer = false;
-
-	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
-		if (route_node_counts(n) && model_fleet_token_lists(t, n->node.wg_pub))
-			return false;
-		has_summary |= n->is_summary;
-		has_issuer |= !n->is_summary && !strcmp(n->node.name, t->issuer);
-	}
-	return has_issuer || !has_summary;
-}
-
-static void find_unusable_tokens(const struct agent *a, struct problem_list *l)
-{
-	struct model_fleet_token t;
-	size_t cursor = 0;
-	struct record r;
-
-	while (gossip_core_next_record(a->core, &cursor, &r)) {
-		char id[PROBLEM_NAME_MAX];
-
-		if (r.kind != MODEL_KIND_FLEET_TOKEN ||
-		    model_fleet_token_decode(r.value, r.value_len, &t) ||
-		    t.expires_unix_s <= agent_unix_ms() / 1000 ||
-		    !is_token_unusable(&a->world->view, &t))
-			continue;
-		snprintf(id, sizeof(id), "%.*s", (int)r.key_len, r.key);
-		problem_add(l, PROBLEM_TOKEN_UNUSABLE, PROBLEM_OF(.item = id),
-			    "fleet token %s admits no machine: its nodes are gone, or have changed "
-			    "their keys",
-			    id);
-	}
-}
-
-static void add_token_problems(struct agent *a, struct problem_list *l)
+static void check_tokens(struct agent *a)
 {
 	struct agent_status *st = &a->shell->status;
-	uint64_t pause_ms = st->tokens.count ? REACH_EVERY_MS : TOKENS_EVERY_MS;
+	uint64_t pause_ms =
+		st->tokens.count || st->own_token.count ? REACH_EVERY_MS : TOKENS_EVERY_MS;
 
-	if (agent_now_ms(a) >= (st->tokens_ms ?: a->opened_ms) + pause_ms) {
-		st->tokens_ms = agent_now_ms(a);
-		problem_list_clear(&st->tokens);
-		find_unusable_tokens(a, &st->tokens);
-	}
-	problem_list_merge(l, &st->tokens);
+	if (agent_now_ms(a) < (st->tokens_ms ?: a->opened_ms) + pause_ms)
+		return;
+	st->tokens_ms = agent_now_ms(a);
+	problem_list_clear(&st->tokens);
+	problems_of_tokens(a, &st->tokens);
+	problem_list_clear(&st->own_token);
+	problems_of_own_token(a, &st->own_token);
 }
 
 /* A dead node is a problem of its own. */
@@ -381,6 +346,7 @@ static void add_own_problems(struct agent *a, struct problem_list *l)
 	agent_guard_problems(a, l);
 	agent_room_problems(a, l);
 	add_backend_problems(a, l);
+	problem_list_merge(l, &a->shell->status.own_token);
 }
 
 /* These problems are not published, because every node finds them or they concern only this one. */
@@ -399,7 +365,7 @@ static void add_unpublished_problems(struct agent *a, struct problem_list *l)
 	agent_conflict_problems(a, l);
 	add_seed_problems(a, l);
 	add_reach_problems(a, l);
-	add_token_problems(a, l);
+	problem_list_merge(l, &a->shell->status.tokens);
 }
 
 /* What is missing in the first second gets no event. */
@@ -438,6 +404,7 @@ static void update_problems(struct agent *a)
 	if (agent_is_invalid(a, AGENT_FILTER_PROBLEMS))
 		problems_of_filters(&facts, &st->of_view);
 	agent_validate(a, AGENT_ROUTE_PROBLEMS | AGENT_FILTER_PROBLEMS);
+	check_tokens(a);
 	problem_list_clear(&st->own);
 	add_own_problems(a, &st->own);
 	problem_list_merge(&local, &a->link->ephemeral.failure);
@@ -567,6 +534,7 @@ void agent_status_free(struct agent *a)
 	problem_list_clear(&a->shell->status.own);
 	problem_list_clear(&a->shell->status.reach);
 	problem_list_clear(&a->shell->status.tokens);
+	problem_list_clear(&a->shell->status.own_token);
 	problem_list_clear(&a->shell->status.all);
 	problems_of_view_clear(&a->shell->status.of_view);
 	problem_list_clear(&a->link->fwd_problems);

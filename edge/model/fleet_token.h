@@ -11,6 +11,8 @@
 
 #define MODEL_INVITERS_MAX 8 /* a token of 900 characters still fits every launch template */
 #define MODEL_INVITER_BYTES 8
+/* Tells edged the id of the fleet token that an ephemeral node keeps, because only root can read the token. */
+#define MODEL_TOKEN_ID_FILE "/etc/edge/join.id"
 
 struct model_fleet_token {
 	uint8_t wg_pub[32];  /* of the token's tunnel */

@@ -249,7 +249,7 @@
 	  "This ephemeral node reaches no permanent node, and cannot ask the mesh to take it back.", \
 	  "Check the network and /etc/edge/join.token. `edgectl mesh return` tries again, and the node also does so by itself.") \
 	X(TOKEN_UNUSABLE, "fleet_token_unusable", WARNING, NONE, "", \
-	  "Every node of a [fleet token](../how-to/autoscaling.md#check-and-revoke-the-token) has left, was removed or has changed its key.", \
+	  "Every node of a [fleet token](../how-to/autoscaling.md#check-and-revoke-the-token) has left, was removed or has changed its key. An ephemeral node also reports this if its own token is revoked or has expired.", \
 	  "Run `edgectl mesh invite --fleet`, and give the new token to the launch template and the ephemeral nodes. Then run `edgectl mesh revoke {item}`.") \
 	X(IDENTITY_DUPLICATE, "identity_duplicate", WARNING, NONE, "two machines claim the id, name or number", \
 	  "Another node reports two machines with one identity.", \

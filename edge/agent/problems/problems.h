@@ -50,4 +50,9 @@ struct open_problems {
 };
 void problems_announce(struct agent *a, struct open_problems *open, const struct problem_list *all);
 
+/* ---- tokens.c */
+void problems_of_tokens(const struct agent *a, struct problem_list *l); /* reads all records */
+/* The fleet token that this ephemeral node keeps for its return. It reads a file. */
+void problems_of_own_token(const struct agent *a, struct problem_list *l);
+
 #endif

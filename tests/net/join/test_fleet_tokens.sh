@@ -101,15 +101,24 @@ ok 'the token is revoked from another node' on spare edgectl mesh revoke "$id"
 ok '... and its tunnel closes' soon has_peers edge 3
 ok '... and it is not listed' is "$(fleet edge .id)" '[]'
 ok 'a return is then refused with the cause' soon fails_with 'the token is revoked' w2 mesh return
-ok 'the attempt has not disturbed the node' no_problems edge w2
+has_problems() { # MACHINE 'ID NODE, ...'
+	is "$(on "$1" edgectl --json status | jq -r --arg own "$1" '[.problem_list[] |
+		.id + " " + ((.text | capture("^node (?<name>[^ ]+) .* reports: ").name) // $own)] | sort | join(", ")')" "$2"
+}
+for m in edge w2; do
+	ok "$m names the nodes that hold the token, and no other problem" soon has_problems $m 'fleet_token_unusable nat, fleet_token_unusable w2'
+done
 
 revoked=$token
 token=$(on edge edgectl --json mesh invite --fleet | jq -r .token)
 soon eval 'is "$(fleet w2 .issuer)" "[\"edge\"]"'
 ok 'a repeated join stores a new token' join w2 --if-needed
+ok '... which ends the problem of that node' soon has_problems edge 'fleet_token_unusable nat'
 token=$revoked join w2 --if-needed
 ok '... but not a revoked one' is "$(on w2 cat /etc/edge/join.token)" "$token"
 ok '... and says so' grep -q 'the token is revoked' "$LAB_DIR/w2/join.log"
+on edge edgectl --json mesh invite --fleet --for 1s | jq -r .id | on nat tee /etc/edge/join.id >/dev/null
+ok 'an expired token is reported too' soon eval 'like "$(problems nat)" "*its fleet token ???????? has expired*"'
 on edge edgectl mesh rekey >/dev/null 2>&1
 on spare systemctl kill -s TERM edged
 ok 'a token without nodes is a problem' soon eval 'like "$(problems edge)" "*fleet token * admits no machine*"'
