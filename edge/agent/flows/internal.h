@@ -40,10 +40,10 @@ struct agent_traffic {
 	bool is_walking;
 	uint64_t walk;	   /* how many have begun */
 	size_t next_entry; /* of the routes */
-	/* Packets of this walk: those that local backends have counted, all orphans, and those of services with a local backend. */
-	uint64_t served, orphans, own_orphans;
+	/* Packets of this walk: those that entered here for local backends, all orphans, and those of services with a local backend. */
+	uint64_t entered, orphans, own_orphans;
 	struct traffic_exits {
-		uint64_t from_here, from_others, passed_on;
+		uint64_t from_here, passed_on;
 	} exits; /* sums of exit reasons, as last read */
 	uint64_t ended_ms;
 	uint32_t span_ms; /* between the ends of the last two walks */

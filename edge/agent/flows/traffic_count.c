@@ -2,9 +2,9 @@
 /* Makes this node's traffic reports from the packet counters of all services and backends.
  *
  * An edge counts a packet for the backend that it chooses, and a worker counts one from another node for the backend that gets it.
- * The counters of other nodes' backends therefore say where this edge sends. Those of the local backends need three corrections:
+ * The counters of other nodes' backends therefore say where this edge sends. Those of the local backends also have the packets from
+ * other nodes, which the service's `mesh_packets` counts. The rest entered here, and these counts need two corrections:
  *
- *   - They mix packets that entered here with packets from other edges.
  *   - They have packets that went on to the node of their flow.
  *   - They lack orphans, such as the flows of a drained backend, which the edge counts for backend 0.
  *
@@ -19,18 +19,24 @@
 #define READS_PER_TICK 256 /* each is a system call, so a long walk takes several ticks */
 #define WALK_TICKS_MAX 16
 #define OF_SERVICE (1u << 31)
+#define OF_MESH (1u << 30)
 
 struct traffic_counter {
-	uint32_t key; /* an index of the maps, with OF_SERVICE or without */
+	uint32_t key; /* an index of the maps, alone or with OF_SERVICE or OF_MESH */
 	uint64_t packets;
 	uint64_t walk; /* in which it was last read */
 	UT_hash_handle hh;
 };
 
+struct service_packets {
+	uint64_t from_mesh, entered, orphans;
+};
+
 struct traffic_due {
 	char key[1 + MODEL_NAME_MAX]; /* the report's kind and name */
 	struct traffic_report report;
-	uint64_t orphans; /* of a service with a local backend */
+	uint64_t entered,
+		orphans; /* of a service with a local backend; the report lacks them until the walk ends */
 	UT_hash_handle hh;
 };
 
@@ -62,17 +68,18 @@ static void add_sent(struct agent_traffic *t, const char *region, uint64_t packe
 		d->report.packets += packets;
 }
 
-static void add_served(struct agent_traffic *t, const char *service, uint64_t packets,
-		       uint64_t orphans)
+static void add_served(struct agent_traffic *t, const char *service, struct service_packets p)
 {
-	struct traffic_due *d = packets || orphans ? due_of(t, TRAFFIC_SERVED, service) : NULL;
+	struct traffic_due *d =
+		p.from_mesh || p.entered || p.orphans ? due_of(t, TRAFFIC_SERVED, service) : NULL;
 
 	if (!d)
 		return;
-	d->report.packets += packets;
-	d->orphans += orphans;
-	t->served += packets;
-	t->own_orphans += orphans;
+	d->report.packets += p.from_mesh;
+	d->entered += p.entered;
+	d->orphans += p.orphans;
+	t->entered += p.entered;
+	t->own_orphans += p.orphans;
 }
 
 /* What is left of `now` without `before`. A counter that was cleared has nothing new. */
@@ -110,14 +117,19 @@ static uint64_t read_backend(struct agent *a, uint32_t idx)
 		       : new_packets(&a->flows->traffic, idx, stat.packets);
 }
 
-static uint64_t read_service(struct agent *a, const char *name, const struct route_entry *e)
+static struct service_packets read_service(struct agent *a, const char *name,
+					   const struct route_entry *e)
 {
 	uint32_t idx = plan_svc_idx(a->maps->plan, name, e->family, e->part);
+	struct agent_traffic *t = &a->flows->traffic;
+	struct service_packets p = {0};
 	struct dp_service_stat stat;
 
-	return !idx || stats_svc(&a->maps->fds, idx, &stat)
-		       ? 0
-		       : new_packets(&a->flows->traffic, OF_SERVICE | idx, stat.packets);
+	if (!idx || stats_svc(&a->maps->fds, idx, &stat))
+		return p;
+	p.from_mesh = new_packets(t, OF_MESH | idx, stat.mesh_packets);
+	p.entered = since(new_packets(t, OF_SERVICE | idx, stat.packets), p.from_mesh);
+	return p;
 }
 
 /* The service's packets that none of its backends has counted are orphans. */
@@ -125,7 +137,8 @@ static void count_entry(struct agent *a, const struct route_entry *e)
 {
 	const struct route_view *v = &a->world->view;
 	const char *service = v->service[e->service_idx].name;
-	uint64_t rest = read_service(a, service, e), served = 0;
+	struct service_packets p = read_service(a, service, e);
+	uint64_t rest = p.entered + p.from_mesh, served = 0;
 	struct agent_traffic *t = &a->flows->traffic;
 	bool has_local = false;
 
@@ -148,8 +161,12 @@ static void count_entry(struct agent *a, const struct route_entry *e)
 		else
 			add_sent(t, n->node.region, packets);
 	}
-	if (has_local)
-		add_served(t, service, served, MIN(rest, since(t->orphans, t->own_orphans)));
+	if (!has_local)
+		return;
+	/* The backends are read after the service, so they may have counted later packets. */
+	p.entered = MIN(p.entered, since(served, p.from_mesh));
+	p.orphans = MIN(rest, since(t->orphans, t->own_orphans));
+	add_served(t, service, p);
 }
 
 /* Since the last call. A reason counts merged packets as one, so it is a lower bound. */
@@ -160,16 +177,11 @@ static struct traffic_exits new_exits(struct agent *a)
 
 	if (stats_reasons(&a->maps->fds, reason))
 		return (struct traffic_exits){0};
-	now = (struct traffic_exits){
-		.from_here = reason[DP_R_LOCAL_DELIVERED].packets,
-		/* A packet that starts its flow after a search is delivered under another reason. */
-		.from_others = reason[DP_R_DELIVERED_HOST].packets +
-			       reason[DP_R_DELIVERED_BRIDGE].packets +
-			       reason[DP_R_ADOPTED].packets + reason[DP_R_HOP_LIMITED].packets,
-		.passed_on = reason[DP_R_PASSED_ON].packets + reason[DP_R_POINTED].packets};
+	now = (struct traffic_exits){.from_here = reason[DP_R_LOCAL_DELIVERED].packets,
+				     .passed_on = reason[DP_R_PASSED_ON].packets +
+						  reason[DP_R_POINTED].packets};
 	a->flows->traffic.exits = now;
 	return (struct traffic_exits){since(now.from_here, before.from_here),
-				      since(now.from_others, before.from_others),
 				      since(now.passed_on, before.passed_on)};
 }
 
@@ -183,18 +195,15 @@ static void correct_local(struct agent *a)
 {
 	struct agent_traffic *t = &a->flows->traffic;
 	struct traffic_exits exits = new_exits(a);
-	uint64_t delivered = exits.from_here + exits.from_others;
-	uint64_t found = MIN(since(delivered, t->served), t->own_orphans);
-	uint64_t gone = MIN(since(t->served, delivered), exits.passed_on);
-	uint64_t served = t->served + found - gone;
+	uint64_t found = MIN(since(exits.from_here, t->entered), t->own_orphans);
+	uint64_t gone = MIN(since(t->entered, exits.from_here), exits.passed_on);
 
 	for (struct traffic_due *d = t->due; d; d = d->hh.next)
 		if (d->report.kind == TRAFFIC_SERVED)
-			d->report.packets = scale(d->report.packets, t->served - gone, t->served) +
-					    scale(d->orphans, found, t->own_orphans);
-	add_sent(t, a->cfg.self.region,
-		 scale(served, exits.from_here, delivered) + since(t->orphans, found) +
-			 (a->cfg.self.is_edge ? gone : 0));
+			d->report.packets += scale(d->entered, t->entered - gone, t->entered) +
+					     scale(d->orphans, found, t->own_orphans);
+	/* `mesh_packets` includes this machine's own clients, so only the reason shows that they entered here. */
+	add_sent(t, a->cfg.self.region, MAX(t->entered + t->orphans, exits.from_here));
 }
 
 static void add_bypasses(struct agent *a)
@@ -229,7 +238,7 @@ static void end_walk(struct agent *a)
 {
 	struct agent_traffic *t = &a->flows->traffic;
 
-	if (t->served || t->orphans || t->walk == 1)
+	if (t->due || t->orphans || t->walk == 1)
 		correct_local(a);
 	add_bypasses(a);
 	forget_counters(a);
@@ -245,7 +254,7 @@ static void begin_walk(struct agent *a)
 	if (!t->walk++)
 		t->ended_ms = agent_now_ms(a);
 	t->is_walking = true;
-	t->next_entry = t->served = t->own_orphans = 0;
+	t->next_entry = t->entered = t->own_orphans = 0;
 	t->orphans = read_backend(a, 0);
 }
 

@@ -10,15 +10,19 @@
 
 static struct far nyc;
 
-/* Each of these packets was passed on to a former owner, came back, and started its flow here. */
-static uint64_t searched_packets;
+/* The counters of one service with one local backend. */
+static struct counters {
+	uint64_t entered, from_mesh, orphans;
+	uint64_t reason[DP_REASON_COUNT];
+} counters;
 
 int __wrap_stats_reasons(const struct dp_fds *fds, struct stats_reason *ret_reason);
 int __wrap_stats_reasons(const struct dp_fds *fds, struct stats_reason *ret_reason)
 {
 	(void)fds;
 	memset(ret_reason, 0, DP_REASON_COUNT * sizeof(*ret_reason));
-	ret_reason[DP_R_PASSED_ON].packets = ret_reason[DP_R_ADOPTED].packets = searched_packets;
+	for (size_t i = 0; i < DP_REASON_COUNT; i++)
+		ret_reason[i].packets = counters.reason[i];
 	return 0;
 }
 
@@ -26,7 +30,18 @@ int __wrap_stats_backend(const struct dp_fds *fds, uint32_t idx, struct dp_stat 
 int __wrap_stats_backend(const struct dp_fds *fds, uint32_t idx, struct dp_stat *ret_stat)
 {
 	(void)fds;
-	*ret_stat = (struct dp_stat){.packets = idx ? searched_packets : 0};
+	*ret_stat = (struct dp_stat){.packets = idx ? counters.entered + counters.from_mesh
+						    : counters.orphans};
+	return 0;
+}
+
+int __wrap_stats_svc(const struct dp_fds *fds, uint32_t idx, struct dp_service_stat *ret_stat);
+int __wrap_stats_svc(const struct dp_fds *fds, uint32_t idx, struct dp_service_stat *ret_stat)
+{
+	(void)fds, (void)idx;
+	*ret_stat = (struct dp_service_stat){.packets = counters.entered + counters.from_mesh +
+							counters.orphans,
+					     .mesh_packets = counters.from_mesh};
 	return 0;
 }
 
@@ -97,24 +112,57 @@ static void test_rates_when_reports_arrive_then_are_steady_sums_that_end(void **
 	node_stop(*state);
 }
 
-static void test_count_when_flows_start_after_a_search_then_they_are_served(void **state)
+/* What this node reports when its counters have grown so much. */
+static const char *count_more(struct counters added)
 {
-	struct model_backend b = backend("dns", "10.80.0.1", 5353);
-	struct traffic_report served;
+	unsigned int served = 0, entered = 0;
 	uint8_t buf[GOSSIP_DIRECT_MAX];
+	struct traffic_report one;
+	static char text[64];
 	struct mp_reader r;
+
+	counters.entered += added.entered;
+	counters.from_mesh += added.from_mesh;
+	counters.orphans += added.orphans;
+	for (size_t i = 0; i < DP_REASON_COUNT; i++)
+		counters.reason[i] += added.reason[i];
+	agent_traffic_count(current->agent, true);
+	mp_reader_init(&r, buf, agent_traffic_fill(current->agent, buf, sizeof(buf)));
+	while (!traffic_report_read(&r, &one))
+		*(one.kind == TRAFFIC_SERVED ? &served : &entered) += (unsigned int)one.packets;
+	snprintf(text, sizeof(text), "%u entered, %u served", entered, served);
+	return text;
+}
+
+static void test_count_when_packets_take_any_path_then_each_counts_once(void **state)
+{
+	static const struct {
+		struct counters added;
+		const char *report;
+	} rows[] = {
+		{{0}, "0 entered, 0 served"},
+		/* Flows start here after a search. */
+		{{.from_mesh = 100, .reason = {[DP_R_PASSED_ON] = 100, [DP_R_ADOPTED] = 100}},
+		 "0 entered, 100 served"},
+		/* The packets from other nodes arrive merged, ten at a time. */
+		{{.entered = 10,
+		  .from_mesh = 100,
+		  .reason = {[DP_R_LOCAL_DELIVERED] = 10, [DP_R_DELIVERED_HOST] = 10}},
+		 "10 entered, 110 served"},
+		{{.entered = 100, .reason = {[DP_R_LOCAL_DELIVERED] = 70, [DP_R_POINTED] = 30}},
+		 "100 entered, 70 served"},
+		{{.orphans = 50, .reason = {[DP_R_LOCAL_DELIVERED] = 20}}, "50 entered, 20 served"},
+		/* The client runs on this machine. */
+		{{.from_mesh = 5, .reason = {[DP_R_LOCAL_DELIVERED] = 5}}, "5 entered, 5 served"},
+	};
+	struct model_backend b = backend("dns", "10.80.0.1", 5353);
 
 	node_ready(*state);
 	add_dns();
 	add_backend(&b, 0, "");
 	agent_look(current->agent, &(struct agent_view){0});
-	for (searched_packets = 0; searched_packets <= 100; searched_packets += 100) {
-		agent_traffic_count(current->agent, true);
-		mp_reader_init(&r, buf, agent_traffic_fill(current->agent, buf, sizeof(buf)));
-	}
-	assert_int_equal(traffic_report_read(&r, &served), 0);
-	assert_int_equal(served.kind, TRAFFIC_SERVED);
-	assert_int_equal(served.packets, 100);
+	for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++)
+		assert_string_equal(count_more(rows[i].added), rows[i].report);
 	node_stop(*state);
 }
 
@@ -185,7 +233,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(test_rates_when_reports_arrive_then_are_steady_sums_that_end),
-		CASE(test_count_when_flows_start_after_a_search_then_they_are_served),
+		CASE(test_count_when_packets_take_any_path_then_each_counts_once),
 		CASE(test_rates_when_a_report_is_wrong_then_it_leaves_nothing),
 		CASE(test_bypass_when_it_is_not_repeated_then_it_ends),
 		CASE(test_gap_when_a_node_is_silent_then_says_whether_that_means_zero),
