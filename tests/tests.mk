@@ -108,9 +108,9 @@ test-kubernetes: deps
 	$(Q)JOBS=$(or $(JOBS),1) TEST_TIMEOUT=$(or $(TEST_TIMEOUT),1800) OUT=$(OUT) $(RUN) $(KUBERNETES)
 
 .PHONY: test-ansible
-test-ansible: ## the Ansible role and the cloud-init example on bare Debian machines; not in CI (ONLY=guide, upgrade, changes or cloud_init; CODENAME=trixie)
+test-ansible: ## the Ansible role and the cloud-init example on bare Debian machines; not in CI (ONLY=guide, upgrade, changes, summaries or cloud_init; CODENAME=trixie)
 test-ansible: lab
-	$(Q)rc=0; for name in $(or $(ONLY),guide upgrade changes cloud_init); do OUT=$(OUT) tests/ansible/test_$$name.sh || rc=1; done; exit $$rc
+	$(Q)rc=0; for name in $(or $(ONLY),guide upgrade changes summaries cloud_init); do OUT=$(OUT) tests/ansible/test_$$name.sh || rc=1; done; exit $$rc
 
 # The long scripts start first, so that short tests fill the end of the run. .ci/run names further scripts in ALSO.
 check: ## the tests of both targets in one run, without make deps and make lint

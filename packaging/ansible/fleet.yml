@@ -36,11 +36,15 @@
     - name: Create the mesh
       ansible.builtin.import_role: {name: edge, tasks_from: create}
       when: inventory_hostname == _edge_mesh.founder
+    - name: Turn summaries on before another host joins
+      ansible.builtin.import_role: {name: edge, tasks_from: configure}
+      when: inventory_hostname == _edge_mesh.founder and _edge_mesh.has_summaries and not ansible_check_mode
 
 - name: Add the new hosts to the mesh
   hosts: "{{ groups.edge_new | default('!all') }}"
   # Each host gets its own token. A node can have 16, and a used one counts for a short time.
-  serial: 8
+  # With summaries, a host may need a token from the host before it.
+  serial: "{{ 1 if 'edge_with_summaries' in groups else 8 }}"
   become: true
   gather_facts: false
   environment: *environment

@@ -17,7 +17,7 @@
     has_contact: >-
       {{ ansible_play_hosts | select('in', edge_contacts) | map('extract', hostvars, '_edge_host')
          | rejectattr('status', 'none') | map(attribute='config') | map('b64decode')
-         | reject('search', '(?m)^endpoint *= *none') | list | length > 0 }}
+         | reject('search', '(?m)^endpoint *= *none') | reject('search', _edge_summaries_pattern) | list | length > 0 }}
   register: _edge_outside
   # Otherwise, one unreachable host prints the state of all others.
   no_log: true
@@ -86,4 +86,9 @@
          'edge_outdated' }}
   vars:
     is_bird_current: "{{ not edge_bgp_neighbors or (_edge_host.is_bird_running and _edge_host.bird_checksum == _edge_bird_checksum) }}"
+  changed_when: false
+
+- name: Note a mesh with summaries
+  ansible.builtin.group_by: {key: edge_with_summaries}
+  when: _edge_mesh.has_summaries
   changed_when: false

@@ -1,9 +1,20 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Each host gets a token for one use. The token travels on standard input, and only through tasks with no_log.
 ---
+# With summaries, only the first node of a region can join through another region.
+- name: Choose the node that invites the host
+  ansible.builtin.set_fact:
+    _edge_inviter: >-
+      {{ _edge_mesh.region_contacts.get(edge_region, joined | first | default(_edge_mesh.contact))
+         if _edge_mesh.has_summaries else _edge_mesh.contact }}
+  vars:
+    joined: >-
+      {{ groups.edge_new | select('in', edge_contacts) | map('extract', hostvars) | selectattr('_edge_host.is_member')
+         | selectattr('_edge_region', 'eq', edge_region) | map(attribute='inventory_hostname') | list }}
+
 - name: Report the join
   ansible.builtin.debug:
-    msg: "would {{ 'create the mesh' if inventory_hostname == _edge_mesh.founder else 'join through ' ~ _edge_mesh.contact }}"
+    msg: "would {{ 'create the mesh' if inventory_hostname == _edge_mesh.founder else 'join through ' ~ _edge_inviter }}"
   changed_when: true
   when: ansible_check_mode
 
@@ -15,14 +26,14 @@
   block:
     - name: List the tokens of other people
       ansible.builtin.command: edgectl --json mesh tokens
-      delegate_to: "{{ _edge_mesh.contact }}"
+      delegate_to: "{{ _edge_inviter }}"
       run_once: true
       register: _edge_tokens_before
       changed_when: false
 
     - name: Create a token
       ansible.builtin.command: edgectl mesh invite --for {{ lifetime_s }}
-      delegate_to: "{{ _edge_mesh.contact }}"
+      delegate_to: "{{ _edge_inviter }}"
       # sshd refuses many logins at a time.
       throttle: 3
       register: _edge_invitation
@@ -46,7 +57,7 @@
 
     - name: List the tokens again
       ansible.builtin.command: edgectl --json mesh tokens
-      delegate_to: "{{ _edge_mesh.contact }}"
+      delegate_to: "{{ _edge_inviter }}"
       run_once: true
       register: _edge_tokens_after
       changed_when: false
@@ -54,7 +65,7 @@
     # Release 0.1 does not print the id of a new token.
     - name: Revoke the tokens that were not used
       ansible.builtin.command: edgectl mesh revoke {{ item }}
-      delegate_to: "{{ _edge_mesh.contact }}"
+      delegate_to: "{{ _edge_inviter }}"
       run_once: true
       loop: >-
         {{ (_edge_tokens_after.stdout | from_json).tokens | selectattr('uses') | selectattr('left_s', 'le', lifetime_s)

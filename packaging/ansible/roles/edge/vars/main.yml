@@ -17,6 +17,7 @@ _edge_settings: >-
       'edge': {'public': edge_public, 'vip_prefix': edge_vip_prefixes, 'announce': edge_announce},
       'monitor': {'listen': edge_monitor_listen}} | combine(edge_config, recursive=true) }}
 _edge_config: "{{ lookup('template', 'edge.conf.j2') }}"
+_edge_summaries_pattern: '(?m)^mode *= *summaries'
 _edge_node_options: >-
   {{ ['--region=' ~ edge_region] + (['--endpoint=' ~ _edge_endpoint] if _edge_endpoint else [])
      + [edge_public] | flatten | map('regex_replace', '^', '--public=') | list
