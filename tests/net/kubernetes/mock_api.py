@@ -23,19 +23,20 @@ import urllib.parse
 FOLDER = pathlib.Path(sys.argv[1])
 SERVICES, ENDPOINTS = map(int, sys.argv[2:] or (0, 0))
 statuses = {}
+patched = []  # The names of the Services. A version is a position in this list.
 
 
 def fault():
     return (FOLDER / "fault").read_text().strip()
 
 
-def service(i):
+def service(i, version=0):
     return {
         "metadata": {
             "namespace": "default",
             "name": f"s{i}",
             "uid": f"u{i}",
-            "resourceVersion": "1",
+            "resourceVersion": str(version),
             "annotations": {"edge.service": "web"},
         },
         "spec": {
@@ -67,6 +68,10 @@ def endpoint_slice(i):
 def page(is_services, first, limit):
     count = SERVICES // 2 if fault() == "halved" else SERVICES
     end = min(first + limit, count)
+    metadata = {
+        "resourceVersion": str(len(patched)),
+        "continue": str(end) * (end < count),
+    }
     make = service if is_services else endpoint_slice
     items = [make(i) for i in range(first, end)]
     if fault() == "padded":
@@ -74,7 +79,7 @@ def page(is_services, first, limit):
             item["padding"] = "x" * 50_000
     return {
         "kind": "ServiceList" if is_services else "EndpointSliceList",
-        "metadata": {"resourceVersion": "1", "continue": str(end) * (end < count)},
+        "metadata": metadata,
         "items": items,
     }
 
@@ -105,17 +110,16 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def send_event(self, event):
         self.wfile.write(json.dumps(event).encode() + b"\n")
 
-    def watch(self, is_services):
-        began, told = fault(), {}
+    def watch(self, is_services, version):
+        began = fault()
         self.send_response(200)
         self.end_headers()
         self.close_connection = True
         while fault() == began:
-            for name, status in list(statuses.items()) if is_services else ():
-                if told.get(name) is not status:
-                    told[name] = status
-                    changed = service(int(name[1:]))
-                    self.send_event({"type": "MODIFIED", "object": changed})
+            for name in patched[version:] if is_services else ():
+                version += 1
+                changed = service(int(name[1:]), version)
+                self.send_event({"type": "MODIFIED", "object": changed})
             time.sleep(0.1)
         self.send_event(EXPIRED)
 
@@ -128,7 +132,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if self.headers["Authorization"] != f"Bearer {token}":
             self.reply(401, {"message": "Unauthorized"})
         elif "watch" in query:
-            self.watch(is_services)
+            self.watch(is_services, int(query["resourceVersion"]))
         elif fault() in BAD_LISTS:
             self.reply(200, BAD_LISTS[fault()]())
         elif fault() == "partial" and first:
@@ -139,7 +143,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_PATCH(self):
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         if self.command == "PATCH":
-            statuses[self.path.split("/")[-2]] = body["status"]
+            name = self.path.split("/")[-2]
+            statuses[name] = body["status"]
+            patched.append(name)
         with open(FOLDER / "writes", "a", encoding="utf-8") as writes:
             print(self.command, self.path, file=writes)
         self.reply(200, {})
