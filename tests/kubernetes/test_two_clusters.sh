@@ -41,10 +41,14 @@ start_pods() {
 	served_deploy near 1
 	soon ready_since "$since"
 	report 'from a ready endpoint to its first answer' "$(ready_since "$since")" near
+	soon first_answer_ms control "$since" near- >/dev/null
+	echo "# ... control, through the node port: $(first_answer_ms control "$(ready_since "$since")" near-) ms"
 }
 all_ended() { is "$(kc get pods -o json | jq '.items | length')" 0; }
 
 load_start load $VIP:80 get
+# kube-proxy may wait for a second before it serves a ready pod. The control shows that part of the time.
+load_start control "10.1.1.2:$(kc get service web -o 'jsonpath={.spec.ports[0].nodePort}')" get
 for ((round = 0; round < ROUNDS; round++)); do
 	start_pods
 	if ((round % 2)); then
@@ -56,6 +60,7 @@ for ((round = 0; round < ROUNDS; round++)); do
 		since=$(now)
 		on near kill -KILL "${pids[@]}"
 		report 'the pods crash' "$since" far
+		echo "# ... control, until the node port fails: $(first_answer_ms control "$since" lost) ms"
 		kube_signal near kubelet CONT
 		kc scale deployment near --replicas 0 >/dev/null
 	fi
@@ -66,4 +71,5 @@ since=$(now)
 lab_in internet nft 'table inet power { chain off { type filter hook forward priority 0; iifname near drop; oifname near drop; }; }'
 report 'the cluster loses its power' "$since" far
 load_stop load
+load_stop control
 tap_end
