@@ -21,10 +21,10 @@
 #define OF_SERVICE (1u << 31)
 #define OF_MESH (1u << 30)
 
+/* The last reading of a counter. The sizes of the maps bound their number. */
 struct traffic_counter {
 	uint32_t key; /* an index of the maps, alone or with OF_SERVICE or OF_MESH */
 	uint64_t packets;
-	uint64_t walk; /* in which it was last read */
 	UT_hash_handle hh;
 };
 
@@ -88,8 +88,9 @@ static uint64_t since(uint64_t now, uint64_t before)
 	return now - MIN(now, before);
 }
 
-/* The first reading of a counter only sets its base, because the maps outlive edged. */
-static uint64_t new_packets(struct agent_traffic *t, uint32_t key, uint64_t packets)
+/* The maps outlive edged, so at most `first_max` packets of a counter's first reading are new. */
+static uint64_t new_packets(struct agent_traffic *t, uint32_t key, uint64_t packets,
+			    uint64_t first_max)
 {
 	struct traffic_counter *c;
 	uint64_t added;
@@ -99,22 +100,21 @@ static uint64_t new_packets(struct agent_traffic *t, uint32_t key, uint64_t pack
 		c = calloc(1, sizeof(*c));
 		if (!c)
 			return 0;
-		*c = (struct traffic_counter){.key = key, .packets = packets};
+		*c = (struct traffic_counter){.key = key, .packets = since(packets, first_max)};
 		HASH_ADD(hh, t->counters, key, sizeof(key), c);
 	}
 	added = since(packets, c->packets);
 	c->packets = packets;
-	c->walk = t->walk;
 	return added;
 }
 
-static uint64_t read_backend(struct agent *a, uint32_t idx)
+static uint64_t read_backend(struct agent *a, uint32_t idx, uint64_t first_max)
 {
 	struct dp_stat stat;
 
-	return stats_backend(&a->maps->fds, idx, &stat)
-		       ? 0
-		       : new_packets(&a->flows->traffic, idx, stat.packets);
+	if (stats_backend(&a->maps->fds, idx, &stat) || !stat.packets)
+		return 0;
+	return new_packets(&a->flows->traffic, idx, stat.packets, first_max);
 }
 
 static struct service_packets read_service(struct agent *a, const char *name,
@@ -127,8 +127,8 @@ static struct service_packets read_service(struct agent *a, const char *name,
 
 	if (!idx || stats_svc(&a->maps->fds, idx, &stat))
 		return p;
-	p.from_mesh = new_packets(t, OF_MESH | idx, stat.mesh_packets);
-	p.entered = since(new_packets(t, OF_SERVICE | idx, stat.packets), p.from_mesh);
+	p.from_mesh = new_packets(t, OF_MESH | idx, stat.mesh_packets, 0);
+	p.entered = since(new_packets(t, OF_SERVICE | idx, stat.packets, 0), p.from_mesh);
 	return p;
 }
 
@@ -142,6 +142,9 @@ static void count_entry(struct agent *a, const struct route_entry *e)
 	struct agent_traffic *t = &a->flows->traffic;
 	bool has_local = false;
 
+	/* The backends of an idle service have nothing new, but the first walk must note their counts. */
+	if (!rest && t->walk > 1)
+		return;
 	for (const struct route_choice *c = e->choice; c < e->choice + e->choice_count; c++) {
 		const struct route_node *n = route_node_of(v, c);
 		bool is_local = !node_id_cmp(&n->id, &a->self);
@@ -153,7 +156,7 @@ static void count_entry(struct agent *a, const struct route_entry *e)
 			continue;
 		idx = plan_backend_idx(a->maps->plan, &n->id,
 				       route_backend_key(&v->backend[c->backend_idx], key));
-		packets = idx ? read_backend(a, idx) : 0;
+		packets = idx ? read_backend(a, idx, rest) : 0;
 		rest = since(rest, packets);
 		has_local |= is_local;
 		if (is_local)
@@ -218,22 +221,6 @@ static void add_bypasses(struct agent *a)
 	}
 }
 
-/* Routes that change during a walk may hide an entry from it, so a counter outlasts one walk. */
-static void forget_counters(struct agent *a)
-{
-	struct agent_traffic *t = &a->flows->traffic;
-	struct traffic_counter *c, *next;
-
-	HASH_ITER(hh, t->counters, c, next)
-	{
-		if (!a->is_closing && c->walk + 1 >= t->walk)
-			continue;
-		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): only the head has no predecessor */
-		HASH_DEL(t->counters, c);
-		free(c);
-	}
-}
-
 static void end_walk(struct agent *a)
 {
 	struct agent_traffic *t = &a->flows->traffic;
@@ -241,7 +228,6 @@ static void end_walk(struct agent *a)
 	if (t->due || t->orphans || t->walk == 1)
 		correct_local(a);
 	add_bypasses(a);
-	forget_counters(a);
 	t->span_ms = (uint32_t)MAX(MIN(agent_now_ms(a) - t->ended_ms, UINT32_MAX), 1);
 	t->ended_ms = agent_now_ms(a);
 	t->is_walking = false;
@@ -255,7 +241,7 @@ static void begin_walk(struct agent *a)
 		t->ended_ms = agent_now_ms(a);
 	t->is_walking = true;
 	t->next_entry = t->entered = t->own_orphans = 0;
-	t->orphans = read_backend(a, 0);
+	t->orphans = read_backend(a, 0, t->walk > 1 ? UINT64_MAX : 0);
 }
 
 void agent_traffic_count(struct agent *a, bool is_new_round)
@@ -308,7 +294,15 @@ size_t agent_traffic_fill(struct agent *a, uint8_t *buf, size_t cap)
 
 void agent_traffic_count_close(struct agent *a)
 {
-	while (a->flows->traffic.due)
-		forget_oldest_due(&a->flows->traffic);
-	forget_counters(a);
+	struct agent_traffic *t = &a->flows->traffic;
+	struct traffic_counter *c, *next;
+
+	while (t->due)
+		forget_oldest_due(t);
+	HASH_ITER(hh, t->counters, c, next)
+	{
+		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): only the head has no predecessor */
+		HASH_DEL(t->counters, c);
+		free(c);
+	}
 }

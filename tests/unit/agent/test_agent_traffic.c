@@ -15,6 +15,7 @@ static struct counters {
 	uint64_t entered, from_mesh, orphans;
 	uint64_t reason[DP_REASON_COUNT];
 } counters;
+static size_t backend_reads;
 
 int __wrap_stats_reasons(const struct dp_fds *fds, struct stats_reason *ret_reason);
 int __wrap_stats_reasons(const struct dp_fds *fds, struct stats_reason *ret_reason)
@@ -30,6 +31,7 @@ int __wrap_stats_backend(const struct dp_fds *fds, uint32_t idx, struct dp_stat 
 int __wrap_stats_backend(const struct dp_fds *fds, uint32_t idx, struct dp_stat *ret_stat)
 {
 	(void)fds;
+	backend_reads += idx != 0;
 	*ret_stat = (struct dp_stat){.packets = idx ? counters.entered + counters.from_mesh
 						    : counters.orphans};
 	return 0;
@@ -163,6 +165,13 @@ static void test_count_when_packets_take_any_path_then_each_counts_once(void **s
 	agent_look(current->agent, &(struct agent_view){0});
 	for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++)
 		assert_string_equal(count_more(rows[i].added), rows[i].report);
+
+	/* An idle service costs no reading of its backends, and its next packets still count. */
+	backend_reads = 0;
+	for (int round = 0; round < 3; round++)
+		assert_string_equal(count_more(rows[0].added), rows[0].report);
+	assert_int_equal(backend_reads, 0);
+	assert_string_equal(count_more(rows[2].added), rows[2].report);
 	node_stop(*state);
 }
 
