@@ -30,6 +30,8 @@ lab_ctl ams-1 service add dns --vip 198.51.100.53 --port udp/53 >/dev/null
 for node in "${LAB_NODES[@]}"; do soon lab_ctl "$node" backend add dns "$(lab_addr4 "$node"):53"; done
 lab_wait 'an answer from all nodes' 300 all_answer || exit 1
 
+# The other nodes can fill every CPU. The terminal and its node run first, as if they had their own machine.
+chrt --fifo --pid 1 $$ && chrt --fifo --pid 1 "$(<"$LAB_DIR/ams-1/edged.pid")" || exit 1
 echo "control, each node in turn: $(slowest_of_ten each_in_turn) ms"
 echo "all nodes alive: $(slowest_of_ten ask_all) ms; $(counts)"
 for node in "${LAB_NODES[@]: -DEAD}"; do lab_in "$node" ip link set mesh0 down; done
