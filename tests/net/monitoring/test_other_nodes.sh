@@ -120,6 +120,9 @@ lab_reconnect
 lab_cut_tunnel ams-1 ams-2
 ok 'a node is read around a broken tunnel' soon same_as_there ams-2 trace udp 192.0.2.77:4000 $VIP:7000
 lab_repair_tunnel ams-1 ams-2
+# The relay may be nyc-1, which stops next.
+avoids_nyc_1() { lab_ctl "$1" --json node list | jq -e 'all(.nodes[]; .relay != "nyc-1")'; } # NODE
+for node in ams-1 ams-2; do soon avoids_nyc_1 $node; done
 
 kill -STOP "$(<"$LAB_DIR/nyc-1/edged.pid")"
 ok '24 commands wait for a silent node at once' is "$(at_once 24 ams-1 stats)" '[["nyc-1"]]'

@@ -93,12 +93,13 @@ ok 'control: ams-1 cannot reach nyc-1' eval "! lab_in ams-1 socat -u /dev/null T
 ok 'weights change during the cut' weigh ams-2 10
 ok 'both ends use a node in fra' soon goes_through 'fra-?'
 ok 'mesh status names it' soon eval 'like "$(lab_ctl ams-1 mesh status)" "*via:fra-?*"'
+# The silent flows are sought from ams-2. Its idle tunnel is pinged rarely, so its bypass can begin later.
+ok 'a worker that is no edge has a relay too' soon eval 'like "$(relay ams-2 far nyc-1) $(relay nyc-1 back ams-2)" "fra-? fra-?"'
 ok 'the flows that were silent since the failback are still in nyc' go_on kept 300
 ok '... and so are those of the program on ams-1' go_on own
 for name in kept own; do lab_app_kill $name; done
 ok 'new flows are served' soon answers
 ok '... also from nyc to a worker that is no edge' soon eval 'is "$(udp_whoami d $BACK 7000)" ams-2'
-ok '... and that worker has a relay too' soon eval 'like "$(relay ams-2 far nyc-1)" "fra-?"'
 ok 'route show names the relay' like "$(lab_ctl ams-1 route show far)" '*reached through fra-?*'
 ok 'trace names it' like "$(lab_ctl ams-1 trace tcp 192.0.2.1:1 $FAR:7000)" '*goes through fra-?*'
 ok 'node list names it' like "$(lab_ctl ams-1 --json node list | jq -r '.nodes[] | select(.name == "nyc-1") | .relay')" 'fra-?'
