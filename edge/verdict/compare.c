@@ -92,8 +92,8 @@ static bool is_comparable(const struct verdict_port *p)
 	/* A backend that has taken over from a failed one may have no past of its own. */
 	if (p->fault || (p->sibling.has_failed && !(p->is_pinned && s->has_fallen)))
 		return true;
-	/* Unless the usual clients fail, additional flows are junk or outside an allow list. */
-	if (s->has_fallen && s->served && !s->is_witnessed &&
+	/* Unless the usual clients fail, additional flows are junk or outside an allow list. A full sibling may get none of them. */
+	if (s->has_fallen && (s->served || p->sibling.is_selecting) && !s->is_witnessed &&
 	    (!s->is_loss || s->has_more_flows || s->evidence < EVIDENCE_WITHOUT_LOSS))
 		return false;
 	/* Pinned clients send their junk to one backend alone, which lowers its share but not the number of flows that it serves. */

@@ -29,6 +29,7 @@ struct stream {
 struct app {
 	bool is_victim, is_far;
 	bool is_page; /* a maintenance page answers every flow at once */
+	bool is_full; /* whenever junk comes, which it hands over to the next backend */
 	double loss;
 	struct verdict_port port;
 	struct verdict_history history;
@@ -130,7 +131,8 @@ static void open_flow(const struct stream *s)
 	const struct route_entry *e = world.plan->entry;
 	uint16_t client = (uint16_t)(s->first_client + (unsigned)lrand48() % s->clients);
 	size_t hash = world.app->port.is_pinned ? 97u * client : (size_t)lrand48();
-	size_t idx = route_row(e, hash % e->row_count);
+	size_t owner = route_row(e, hash % e->row_count);
+	size_t idx = owner + (world.app[owner].is_full && s->is_ignored);
 	struct app *a = &world.app[idx];
 	uint64_t reply_ms = world.now_ms + (a->is_page ? 0 : s->delay_ms);
 	size_t tick = reply_ms / TICK_MS % DELAY_TICKS_MAX;
@@ -139,6 +141,7 @@ static void open_flow(const struct stream *s)
 
 	if (world.has_narrow_path && a->is_victim && !s->delay_ms)
 		return;
+	world.app[owner].traffic.was_full = idx != owner;
 	t->sign[DP_SIGN_OPENED] = t->sign[DP_SIGN_REQUEST] = 1;
 	if (a->is_far)
 		t->tally[DP_TALLY_IMPORT_ASKED]++;

@@ -267,6 +267,20 @@ static void test_junk_that_has_ended_is_not_compared_with_the_clients_that_follo
 	}
 }
 
+static void test_junk_that_a_full_sibling_hands_over_is_no_fault(void **state)
+{
+	const struct scene s = {REAL(12, 1), {STRANGERS(200, 150), JUNK}, .has_chatter = true};
+
+	(void)state;
+	for (long seed = 0; seed < 4 * seeds(); seed++) {
+		begin(&s, "nnn", seed);
+		world.app[0].is_full = true;
+		assert_int_equal(world_run(1, s.real, s.other).faults, 0);
+		if (world_run(15, none, s.other).faults)
+			fail_msg("seed %ld: a backend has a fault", seed);
+	}
+}
+
 static void test_the_only_backend_is_reported_and_stays_in_use(void **state)
 {
 	const struct scene s = {REAL(20, 3)};
@@ -641,6 +655,7 @@ int main(void)
 		cmocka_unit_test(test_a_busy_region_that_loses_a_quarter_is_mostly_found_in_10_s),
 		cmocka_unit_test(test_a_primary_whose_replies_take_3_s_keeps_its_clients),
 		cmocka_unit_test(test_earlier_long_polls_do_not_witness_the_junk_that_follows),
+		cmocka_unit_test(test_junk_that_a_full_sibling_hands_over_is_no_fault),
 		cmocka_unit_test(test_the_only_backend_is_reported_and_stays_in_use),
 		cmocka_unit_test(
 			test_a_repaired_standby_takes_over_from_a_primary_that_still_fails),
