@@ -123,18 +123,20 @@ __noinline int dp_is_worker(__u32 svc_idx, __u32 node_idx)
 	       (workers->bit[at] | workers->bit[at + DP_NODE_MAX / 64]) >> node_idx % 64 & 1;
 }
 
-/* An edge names a datagram's previous owner only while it reaches that node, and an edge that names itself is alive.
- * Does that overrule this node's suspicion? */
+/* An edge names a datagram's previous owner only while it reaches that node. A packet from a suspect edge shows that this node's
+ * view is outdated. Does that overrule this node's suspicion? */
 /* Work: reads choice, pkt, tunnel. */
 __noinline int dp_edge_vouches(__u32 node_num)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_workers *workers = w ? dp_workers_get(w->choice.svc_idx) : 0;
+	struct dp_node *edge;
 
 	if (!workers || !(workers->flags & DP_WORKERS_TRUST_EDGE) || dp_second_marks(w) ||
 	    w->tunnel.seq != node_num)
 		return 0;
-	return w->pkt.l4_proto == IPPROTO_UDP || dp_num_find(node_num) == w->tunnel.from_idx;
+	edge = dp_node_other(w->tunnel.from_idx);
+	return w->pkt.l4_proto == IPPROTO_UDP || (edge && !dp_node_is_up(edge));
 }
 
 /* Is that node worth asking for this packet's flow? edged gives a suspect node up by clearing its bit.

@@ -210,6 +210,21 @@ static void test_affinity_when_worker_returns_then_it_asks_the_edge_that_it_susp
 	}
 }
 
+static void test_affinity_when_worker_returns_then_it_asks_the_owner_that_is_named(void **state)
+{
+	FOR_TCP(c)
+	{
+		struct bf *b = begin_source(state, c);
+		struct bf_in in = from_edge(c, 40000, SYN);
+
+		in.pkt.gre_seq = NUM(c->prev);
+		bf_set_node_state(b, c->edge, DP_NODE_SUSPECT);
+		bf_set_node_state(b, c->prev, DP_NODE_SUSPECT);
+		set_workers(b, c, c->prev, 0, DP_WORKERS_TRUST_EDGE);
+		expect_asked(b, c, &in, c->prev);
+	}
+}
+
 static void test_affinity_when_backend_is_on_trial_then_it_binds_no_client(void **state)
 {
 	FOR_CELLS(c)
@@ -323,6 +338,8 @@ int main(void)
 		cmocka_unit_test(test_affinity_when_backend_fails_then_new_flows_go_elsewhere),
 		cmocka_unit_test(
 			test_affinity_when_worker_returns_then_it_asks_the_edge_that_it_suspects),
+		cmocka_unit_test(
+			test_affinity_when_worker_returns_then_it_asks_the_owner_that_is_named),
 		cmocka_unit_test(test_affinity_when_backend_is_on_trial_then_it_binds_no_client),
 		cmocka_unit_test(test_affinity_when_another_worker_asks_then_known_client_is_taken),
 		cmocka_unit_test(
