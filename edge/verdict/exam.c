@@ -123,10 +123,6 @@ static struct verdict_finding examine_tcp(const struct verdict_port *p,
 	if ((x->has_arrived || is_abandoned) && !sign[DP_SIGN_ACCEPTED] &&
 	    (!sign[DP_SIGN_PROBE_ANSWERED] || (x->is_selective && is_witnessed)))
 		return MEASURED(FAULT_REPLY_LOST);
-	/* Without the socket, a ban of all clients looks like a missing route to them. */
-	if (x->socket != VERDICT_SOCKET_FOUND && x->admits_no_client && is_witnessed &&
-	    !sign[DP_SIGN_ACCEPTED])
-		return p->trial_ms && !sign[DP_SIGN_OPENED] ? UNDECIDED : INFERRED(FAULT_SILENT);
 	if (sign[DP_SIGN_ACCEPTED] || sign[DP_SIGN_PROBE_ANSWERED])
 		return p->fault && p->fault != FAULT_MUTE ? NOTHING : unproven(p);
 	if (!sign[DP_SIGN_PROBE_SENT] || x->drops || has_backlog)
@@ -289,12 +285,22 @@ static enum fault misrouted(const struct verdict_port *p, const struct verdict_e
 	return FAULT_NONE;
 }
 
+/* Without the socket, a ban of all clients looks like a missing route to them. */
+static bool may_be_misrouted(const struct verdict_port *p, const struct verdict_exam *x,
+			     uint64_t now_ms)
+{
+	return x->socket != VERDICT_SOCKET_FOUND && x->admits_no_client &&
+	       !p->round.sign[DP_SIGN_ACCEPTED] &&
+	       (p->fault || verdict_port_is_witnessed(p, now_ms));
+}
+
 static struct verdict_finding measure(const struct verdict_port *p, const struct verdict_exam *x,
 				      uint64_t now_ms)
 {
 	bool is_two_way = x->is_answer_due || p->past.answered_ms || p->sibling.is_serving;
 	bool may_batch = !is_two_way && (!p->past.has_read_promptly || p->past.has_read_in_batches);
 	enum fault route = x->route ? x->route : misrouted(p, x, now_ms);
+	struct verdict_finding found;
 
 	if (is_closed(p, x, now_ms)) {
 		/* A server that shuts down closes its listener, and then finishes its connections. */
@@ -315,7 +321,10 @@ static struct verdict_finding measure(const struct verdict_port *p, const struct
 	if (route && (is_two_way || p->sibling.legacy || p->fault == route) &&
 	    !p->round.sign[DP_SIGN_ACCEPTED])
 		return MEASURED(route);
-	return p->l4_proto == IPPROTO_TCP ? examine_tcp(p, x, now_ms) : examine_udp(p, x, now_ms);
+	found = p->l4_proto == IPPROTO_TCP ? examine_tcp(p, x, now_ms) : examine_udp(p, x, now_ms);
+	if (found.fault || !may_be_misrouted(p, x, now_ms))
+		return found;
+	return p->trial_ms && !p->round.sign[DP_SIGN_OPENED] ? UNDECIDED : INFERRED(FAULT_SILENT);
 }
 
 /* ---- the share of served flows */

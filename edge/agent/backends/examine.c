@@ -306,8 +306,10 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	facts.route = reply_route(o, p);
 	facts.has_arrived = x->has_arrived || l.has_half_open;
 	facts.is_selective = has_passed(p) && x->sent > 1;
-	facts.admits_no_client =
-		has_passed(p) && !x->is_ack_sent && x->client_count && x->sent > x->client_count;
+	/* A slow application makes the later probes necessary too, but it answers all of them. */
+	facts.admits_no_client = has_passed(p) && !x->is_ack_sent && x->client_count &&
+				 x->sent > x->client_count &&
+				 r->round.sign[DP_SIGN_PROBE_ANSWERED] + x->client_count <= x->sent;
 	facts.is_busy = o->load && verdict_load_is_busy(&o->load->estimate);
 	facts.queued_before = before->queued;
 	facts.queued = l.queued;

@@ -9,6 +9,7 @@ faults=(
 	'app-mute,protocol=udp,rate=busy'
 	'bridge-drop,check=tcp'
 	route-blackhole
+	'route-on-link,protocol=udp,check=request'
 	'vpn-split,family=6'
 	'pods-unready,hash=source,clients=one,app=long'
 	'guard-restores,app=long'
