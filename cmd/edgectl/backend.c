@@ -19,13 +19,13 @@ static const char *flags(const msgpack_object *b)
 	return ectl_bool(b, "is_standby") ? " (standby)" : "";
 }
 
-static const char *slow(const msgpack_object *b, char buf[ECTL_TEXT_MAX])
+static const char *weight_in_effect(const msgpack_object *b, char buf[ECTL_TEXT_MAX])
 {
 	unsigned long long pct = ectl_uint(b, "share_pct");
 
 	buf[0] = 0;
 	if (pct < 100)
-		snprintf(buf, ECTL_TEXT_MAX, " (slow start: %llu %% in effect)", pct);
+		snprintf(buf, ECTL_TEXT_MAX, " (%llu %% in effect)", pct);
 	return buf;
 }
 
@@ -258,7 +258,7 @@ static void show_one(const msgpack_object *r)
 		ectl_line("cause     silent: clients or path probes get no reply");
 	else if (text[0])
 		ectl_line("cause     %s", text);
-	ectl_line("weight    %llu%s", ectl_uint(b, "weight"), slow(b, text));
+	ectl_line("weight    %llu%s", ectl_uint(b, "weight"), weight_in_effect(b, text));
 	if (ectl_uint(b, "max_conns"))
 		ectl_line("limit     %llu connections", ectl_uint(b, "max_conns"));
 	if (ectl_uint(b, "max_client_conns"))

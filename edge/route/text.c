@@ -45,7 +45,7 @@ static const struct {
 	[ROUTE_BY_OVERFLOW] = {"overflow", "overflow, it is full"},
 	[ROUTE_BY_SPILL] = {"spill", "spill, too few are usable"},
 	[ROUTE_BY_PANIC] = {"panic", "too few pass"},
-	[ROUTE_BY_SLOW_START] = {"slow_start", "it starts slowly"},
+	[ROUTE_BY_SLOW_START] = {"slow_start", "trial after a fault, or slow start"},
 	[ROUTE_BY_NODE] = {"gray_node", "its node is gray"},
 	[ROUTE_BY_REPORT] = {"reported", "its check reports that"},
 	[ROUTE_BY_LOAD] = {"load", "it is slow or busy"},

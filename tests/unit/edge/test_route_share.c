@@ -366,6 +366,17 @@ static void expect_use(const struct world *w, size_t backend_idx, const char *wa
 	assert_string_equal(text, want);
 }
 
+static void test_use_text_when_on_trial_then_names_the_trial(void **state)
+{
+	struct world w;
+
+	(void)state;
+	build(&w, 0, (const size_t[]){10, 10, 10});
+	w.backend[0].share_pct = 2;
+	w.backend[0].yield_pct = 98;
+	expect_use(&w, 0, "used with 2 % of its weight: trial after a fault, or slow start");
+}
+
 static void test_dial_when_set_then_the_region_keeps_that_share(void **state)
 {
 	static const struct {
@@ -583,6 +594,7 @@ int main(void)
 		cmocka_unit_test(test_panic_when_some_pass_then_others_get_less),
 		cmocka_unit_test(test_share_when_backend_or_node_counts_in_part_then_fewer_rows),
 		cmocka_unit_test(test_local_when_preferred_then_own_backends_serve_alone),
+		cmocka_unit_test(test_use_text_when_on_trial_then_names_the_trial),
 		cmocka_unit_test(test_dial_when_set_then_the_region_keeps_that_share),
 		cmocka_unit_test(test_dial_when_turned_then_few_other_rows_move),
 		cmocka_unit_test(test_standby_when_no_ordinary_backend_is_usable_then_it_serves),
