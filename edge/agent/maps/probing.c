@@ -225,6 +225,9 @@ static void forget_unlisted(struct agent *a)
 			continue;
 		if (p->record.is_cut)
 			agent_invalidate(a, AGENT_MEMBERS, AGENT_SOON);
+		/* A peer that returns from a reboot would drop what comes through its former relay. */
+		if (p->node_idx && a->maps->mapw && !a->is_closing)
+			mapw_transit(a->maps->mapw)->peer[p->node_idx].bypass = 0;
 		resend_clear(&a->maps->resending.resender, &p->sought);
 		/* NOLINTNEXTLINE(clang-analyzer-*): the table goes with its last entry */
 		HASH_DEL(a->view->probed, p);

@@ -642,10 +642,31 @@ static void test_relays_when_regions_differ_in_size_then_each_is_tried_at_once(v
 	node_stop(*state);
 }
 
+static void test_bypass_when_its_peer_leaves_then_the_maps_forget_it(void **state)
+{
+	const struct gossip_addr addr = {.ip = {1}};
+	struct probed *p, returned = {.node_idx = 5};
+
+	node_start(*state, true);
+	fwd_connect(DP_ABI_VERSION);
+	agent_ping(current->agent, &addr);
+	p = agent_probed(current->agent, addr.ip);
+	p->node_idx = returned.node_idx;
+	bypass_adopt(&p->record.bypass, 7);
+	agent_bypass_write(current->agent, p);
+	agent_bypass_adopt(current->agent, &returned);
+	assert_true(returned.record.bypass.is_used);
+	agent_probing_update(current->agent, NULL);
+	agent_bypass_adopt(current->agent, &returned);
+	assert_false(returned.record.bypass.is_used);
+	node_stop(*state);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		CASE(test_bypass_when_its_peer_leaves_then_the_maps_forget_it),
 		CASE(test_prefix_when_unmanaged_or_shared_then_refused),
 		CASE(test_backend_add_when_it_takes_a_part_then_its_slot_names_the_entry),
 		CASE(test_backend_when_it_falls_then_word_vip_and_record_follow),
