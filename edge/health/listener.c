@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/param.h>
 
 #include "edge/health/netns.h"
 #include "edge/os/netlink.h"
@@ -11,6 +12,7 @@
 struct search {
 	const struct listener_query *query;
 	struct listener result;
+	unsigned found_count;
 };
 
 static void on_socket(const struct socket_entry *s, void *arg)
@@ -29,6 +31,9 @@ static void on_socket(const struct socket_entry *s, void *arg)
 		l->is_found = true;
 		l->elsewhere = (struct ip_addr){0};
 		l->queued += s->queued;
+		l->queues.waiting |= (uint64_t)(s->queued != 0) << search->found_count++ % 64;
+		l->queues.longest = MAX(l->queues.longest, s->queued);
+		l->queues.has_idle |= !s->queued;
 		l->drops += s->drops;
 		l->is_specific |= ip_equal(&s->name.local, &q->addr);
 		l->uid = s->uid;

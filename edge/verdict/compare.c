@@ -198,7 +198,11 @@ void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 		c->alike_ms = now_ms;
 		c->alike_count = p->sibling.count;
 	}
-	p->proof.is_tentative &= p->sibling.peer_share_max < LEGACY_TYPICAL * p->proof.expected;
+	/* A peer that serves the same flows promptly shows that they are neither junk nor long polls. */
+	if (p->sibling.peer_share_max >= LEGACY_TYPICAL * p->proof.expected) {
+		p->proof.is_tentative = false;
+		p->proof.waiting = 0;
+	}
 	if (!p->share.shortfall)
 		return;
 	if (!p->sibling.is_serving && p->sibling.count)

@@ -212,6 +212,10 @@ static struct verdict_finding examine_replies(const struct verdict_port *p,
 	if (has_send_errors(p, x) && udp_requests(p, x) && p->past.answered_ms &&
 	    verdict_port_is_witnessed(p, now_ms))
 		return are_errors_its_own(p, x) ? INFERRED(fault) : UNDECIDED;
+	/* The share has no evidence if the clients keep their sockets. */
+	if (is_single(p) && !p->share.shortfall && !p->proof.at_ms &&
+	    p->round.sign[DP_SIGN_REQUEST] && verdict_port_ignores_sessions(p))
+		return INFERRED(fault);
 	return unproven(p);
 }
 
@@ -315,7 +319,7 @@ static struct verdict_finding measure(const struct verdict_port *p, const struct
 	if (is_absent(p, x) && !is_expected(p, x))
 		return unproven(p);
 	/* A one-way service may read in batches, and loses nothing until its queue overflows. */
-	if (is_stalled(p, x, now_ms))
+	if (is_stalled(p, x, now_ms) || verdict_group_is_stuck(&p->group))
 		return (struct verdict_finding){.fault = FAULT_STALLED,
 						.is_harmless = may_batch && !x->drops};
 	if (route && (is_two_way || p->sibling.legacy || p->fault == route) &&

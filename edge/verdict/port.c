@@ -17,8 +17,9 @@
 #define JUDGED_MS 2000u	 /* after the last new flow, the share has all its evidence */
 #define LEAVING_MS 1000u /* until all edges have heard of an ejection */
 #define STEADY_ANSWERS 5u
-#define CROWD_CLIENTS 64u /* a port with so many new clients is public: anybody is a witness */
-#define VOTES_MAX 16	  /* so that the sizes of recent requests decide */
+#define DIALOGUE_ANSWERS 32u /* more than the handshake of a one-way flow has */
+#define CROWD_CLIENTS 64u    /* a port with so many new clients is public: anybody is a witness */
+#define VOTES_MAX 16	     /* so that the sizes of recent requests decide */
 #define HURRY_REQUESTS 5u
 #define EXACT_REQUESTS 4 /* in one observation, on a kernel with 100 ticks a second */
 #define SESSION_SAMPLES 32
@@ -27,6 +28,7 @@
 #define FINDINGS_WEAK 5u
 #define TRIAL_MIN_MS 5000u   /* the wait doubles with each failed trial */
 #define TRIAL_MAX_MS 20000u  /* bounds how long a repaired backend stays out */
+#define TRIAL_MAX_PCT 99u    /* so that the routes still have a backend that works */
 #define TRIAL_STEP_MS 3000u  /* the share of a trial triples so often */
 #define TRIAL_SPAN_MS 30000u /* a trial in which no client fails for so long ends the fault */
 #define REMEMBERED_MS                                                                              \
@@ -44,12 +46,18 @@ uint16_t verdict_client_tag(const struct ip_addr *client)
 	return ip_is_zero(client) ? 0 : DP_CLIENT_TAG(words);
 }
 
-static bool is_recognized(const struct verdict_port *p, uint16_t tag)
+/* 0 for a stranger. */
+static uint32_t recognized_bit(const struct verdict_port *p, uint16_t tag)
 {
 	for (size_t i = 0; tag && i < VERDICT_RECOGNIZED; i++)
 		if (p->past.recognized[i] == tag)
-			return true;
-	return false;
+			return 1u << i;
+	return 0;
+}
+
+static bool is_recognized(const struct verdict_port *p, uint16_t tag)
+{
+	return recognized_bit(p, tag) != 0;
 }
 
 bool verdict_port_knows(const struct verdict_port *p, const struct ip_addr *client)
@@ -130,11 +138,25 @@ static bool is_witness(const struct verdict_port *p, uint16_t client, uint16_t p
 }
 
 /* Requests are counted once in each tick of the kernel, so a busy port cannot tell that it has no sessions. */
-static void note_sessions(struct verdict_port *p, const struct verdict_traffic *t)
+static void note_sessions(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
 {
 	bool has_sessions = t->sign[DP_SIGN_REQUEST] > MIN(t->sign[DP_SIGN_OPENED], EXACT_REQUESTS);
+	uint32_t asker =
+		t->sign[DP_SIGN_OPENED] ? 0 : recognized_bit(p, verdict_client_tag(&t->asked));
 
 	p->past.session_share += ((float)has_sessions - p->past.session_share) / SESSION_SAMPLES;
+	if (now_ms < p->silence.since_ms + WITNESS_MS) /* a later repeat may be a keepalive */
+		p->silence.repeaters |= p->silence.askers & asker;
+	p->silence.askers |= asker;
+}
+
+bool verdict_port_ignores_sessions(const struct verdict_port *p)
+{
+	const struct verdict_silence *s = &p->silence;
+
+	return s->was_steady && p->past.answers == DIALOGUE_ANSWERS && !s->has_replied &&
+	       s->usual > 0 && __builtin_popcount(s->repeaters) > 1 &&
+	       s->asked_ms >= s->since_ms + 2 * MAX(p->past.longest_silence_ms, SUSPECT_MS);
 }
 
 static void note_requests(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
@@ -143,13 +165,13 @@ static void note_requests(struct verdict_port *p, const struct verdict_traffic *
 
 	if (!s->since_ms) {
 		s->since_ms = now_ms;
-		s->was_steady = p->past.answers == STEADY_ANSWERS &&
+		s->was_steady = p->past.answers >= STEADY_ANSWERS &&
 				now_ms - p->past.replied_ms < SERVING_MS;
 	}
 	s->asked_ms = now_ms;
 	s->requests++;
 	if (p->l4_proto == IPPROTO_UDP)
-		note_sessions(p, t);
+		note_sessions(p, t, now_ms);
 	s->has_new_flows |= t->sign[DP_SIGN_OPENED] != 0;
 	s->is_unaccepted |= t->sign[DP_SIGN_OPENED] != 0;
 	if (ip_is_zero(&t->asked))
@@ -183,7 +205,7 @@ static bool are_flows_leaving(const struct verdict_port *p, uint64_t now_ms)
 static bool ends_fault(const struct verdict_port *p, const struct verdict_traffic *t,
 		       uint64_t now_ms)
 {
-	if (are_flows_leaving(p, now_ms))
+	if (are_flows_leaving(p, now_ms) || verdict_group_is_stuck(&p->group))
 		return false;
 	if (t->tally[DP_TALLY_SERVED])
 		return t->tally[DP_TALLY_SERVED] > t->tally[DP_TALLY_LATE];
@@ -202,7 +224,10 @@ static void note_answers(struct verdict_port *p, const struct verdict_traffic *t
 	if (!t->sign[DP_SIGN_REPLY])
 		return;
 	p->past.sizes |= p->silence.size;
-	p->past.answers += p->past.answers < STEADY_ANSWERS;
+	p->past.answers += p->past.answers < DIALOGUE_ANSWERS;
+	if (!p->fault && p->silence.repeaters && !p->silence.has_replied)
+		p->past.longest_silence_ms =
+			MAX(p->past.longest_silence_ms, now_ms - p->silence.since_ms);
 	p->past.replied_ms = now_ms;
 	/* A client that the application ignores while it answers others is no witness, until it is served again. */
 	if (is_suspect(&p->silence, now_ms) && !ip_is_zero(&t->served) &&
@@ -425,7 +450,7 @@ uint8_t verdict_port_trial_pct(const struct verdict_port *p, uint64_t now_ms)
 	for (uint64_t ms = p->trial_ms + TRIAL_STEP_MS; ms <= now_ms && pct < 100;
 	     ms += TRIAL_STEP_MS)
 		pct *= 3;
-	return (uint8_t)MIN(pct, 100);
+	return (uint8_t)MIN(pct, TRIAL_MAX_PCT);
 }
 
 /* ---- examinations */
@@ -527,6 +552,39 @@ void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, 
 	}
 }
 
+void verdict_port_note_queues(struct verdict_port *p, struct verdict_queues q, uint64_t now_ms)
+{
+	verdict_group_note(&p->group, q, now_ms);
+	if (!verdict_group_is_stuck(&p->group) || (p->fault && !p->proof.share))
+		return;
+	/* The queue shows when this fault ends, so a partial loss needs no further trials. */
+	verdict_port_clear(p);
+	verdict_port_convict(p, (struct verdict_finding){.fault = FAULT_STALLED}, now_ms);
+}
+
+/* Have clients waited for the application since its previous restart, and all in vain? */
+static bool was_run_futile(const struct verdict_port *p, uint64_t now_ms)
+{
+	uint64_t since_ms = p->silence.since_ms, end_ms = p->fault ? p->fault_ms : now_ms;
+
+	if (!since_ms || p->past.replied_ms >= p->past.restart_ms ||
+	    !(p->past.has_served_promptly || p->sibling.has_served))
+		return false;
+	return p->l4_proto == IPPROTO_TCP ? p->past.accepted_ms >= since_ms
+					  : end_ms >= since_ms + SUSPECT_MS / 2;
+}
+
+void verdict_port_restart(struct verdict_port *p, uint64_t now_ms)
+{
+	const struct verdict_finding mute = {.fault = FAULT_MUTE, .needs_clients = true};
+
+	if (was_run_futile(p, now_ms))
+		verdict_port_convict(p, mute, now_ms);
+	else
+		verdict_port_clear(p);
+	p->past.restart_ms = now_ms;
+}
+
 /* Does this finding make or change the fault? Counters of a whole namespace can mislead one examination. */
 static bool is_convincing(const struct verdict_port *p, struct verdict_finding found)
 {
@@ -591,7 +649,9 @@ void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found,
 	}
 	if (found.is_undecided && is_still_open(p, now_ms))
 		return;
-	if (p->fault)
+	if (p->fault == FAULT_CLOSED || p->fault == FAULT_STALLED)
+		verdict_port_restart(p, now_ms);
+	else if (p->fault)
 		verdict_port_clear(p);
 	s->requests = s->findings = 0;
 	s->is_unaccepted = false;

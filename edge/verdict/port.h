@@ -18,6 +18,7 @@
 
 #include "bpf/abi/dp_abi.h"
 #include "edge/model/fault.h"
+#include "edge/verdict/group.h"
 #include "edge/verdict/share.h"
 
 #define VERDICT_CLIENTS 4     /* whose addresses are kept for probes */
@@ -69,6 +70,8 @@ struct verdict_port {
 		uint64_t accepted_ms;	 /* a new flow has got its first answer */
 		uint64_t unaccepted_ms;	 /* many new flows of an examination have got none */
 		uint64_t replied_ms;	 /* the application has answered, and not only its kernel */
+		uint64_t restart_ms;	 /* see verdict_port_restart() */
+		uint64_t longest_silence_ms; /* that a reply has ended without a fault */
 		uint64_t stop_ms;
 		enum fault stop;    /* of the latest finding that had one */
 		uint32_t answers;   /* observations with an answer, since the last long pause */
@@ -104,6 +107,7 @@ struct verdict_port {
 		struct ip_addr client;
 	} sibling;
 	struct verdict_share share;
+	struct verdict_group group;
 	struct verdict_comparison {
 		uint64_t began_ms, end_ms, next_ms;
 		uint64_t shortfall_ms; /* when there last was one */
@@ -119,6 +123,8 @@ struct verdict_port {
 		uint32_t requests; /* observations with a request, since the last acquittal */
 		uint64_t size;	   /* of the latest request, as a bit of past.sizes */
 		int32_t usual;	   /* requests of a usual size, less the others */
+		/* Bits for the recognized clients that have asked in older UDP flows, once and again. */
+		uint32_t askers, repeaters;
 		bool has_new_flows;
 		bool is_unaccepted;	/* a new flow has no answer */
 		bool has_replied;	/* to older flows */
@@ -159,6 +165,8 @@ void verdict_port_admits(struct verdict_port *p, const struct ip_addr *client);
 bool verdict_port_knows(const struct verdict_port *p, const struct ip_addr *client);
 bool verdict_port_is_witnessed(const struct verdict_port *p, uint64_t now_ms);
 bool verdict_port_is_serving(const struct verdict_port *p, uint64_t now_ms);
+/* Do several clients repeat their usual requests in UDP flows that always got replies? */
+bool verdict_port_ignores_sessions(const struct verdict_port *p);
 /* Adds what a sibling in doubt needs to know about this port to *c. */
 void verdict_port_describe(const struct verdict_port *p, size_t port_idx, uint64_t now_ms,
 			   struct model_comparison *c);
@@ -174,7 +182,11 @@ void verdict_port_exam_begin(struct verdict_port *p, uint64_t now_ms);
 void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms);
 /* Sets the fault without further examinations. */
 void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms);
+/* Records a look at the accept queues, and sets the fault if one of them is stuck. */
+void verdict_port_note_queues(struct verdict_port *p, struct verdict_queues q, uint64_t now_ms);
 /* Ends the silence and the fault. */
 void verdict_port_clear(struct verdict_port *p);
+/* The same, because the application may have restarted. If its previous run served no client either, it must pass a trial. */
+void verdict_port_restart(struct verdict_port *p, uint64_t now_ms);
 
 #endif

@@ -64,6 +64,7 @@ static void add_target_queue(const struct own_backend *o, const struct own_port 
 		return;
 	l->queued += at_target.queued;
 	l->drops += at_target.drops;
+	l->queues = at_target.queues;
 }
 
 static enum verdict_socket inspect(const struct own_backend *o, struct own_port *p,
@@ -377,6 +378,14 @@ static void exam_step(struct own_backend *o, struct own_port *p, uint64_t now_ms
 	}
 }
 
+static void look_at_queues(struct own_backend *o, struct own_port *p, uint64_t now_ms)
+{
+	struct listener l;
+
+	(void)inspect(o, p, &l); /* an unseen socket has no queue */
+	verdict_port_note_queues(&p->record, l.queues, now_ms);
+}
+
 void agent_exam_tick(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 {
 	struct backends_state *b = o->agent->backends;
@@ -394,6 +403,10 @@ void agent_exam_tick(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	if (!p->exam && b->inspections_left && verdict_port_wants_exam(&p->record, now_ms)) {
 		b->inspections_left--;
 		exam_begin(o, p, now_ms);
+	}
+	if (b->inspections_left && verdict_group_wants_look(&p->record.group, now_ms)) {
+		b->inspections_left--;
+		look_at_queues(o, p, now_ms);
 	}
 }
 
@@ -429,6 +442,9 @@ void agent_exam_idle(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	struct verdict_exam facts = {.is_answer_due = is_answer_due(p)};
 	struct listener l;
 
+	if (r->l4_proto == IPPROTO_TCP && r->share.is_pending &&
+	    r->past.visibility == VERDICT_VISIBLE && !r->group.suspects)
+		look_at_queues(o, p, now_ms);
 	p->was_closed = false;
 	if (p->is_checked || p->exam || r->fault || r->past.visibility == VERDICT_HIDDEN ||
 	    verdict_port_is_serving(r, now_ms))

@@ -201,7 +201,7 @@ static void update(struct own_backend *o, uint64_t detected_ns, bool has_news)
 		agent_own_unwritten(o);
 	o->is_on_trial = v.stay == VERDICT_STAY_TRIAL;
 	if (o->is_on_trial)
-		o->health.share_pct = v.trial_pct % 100; /* 0 is the whole weight */
+		o->health.share_pct = v.trial_pct;
 	o->health.was = agent_previous_use(o);
 	if (is_flip) {
 		o->health.changed_unix_ms = agent_unix_ms();
@@ -229,7 +229,7 @@ void agent_health_update(struct own_backend *o, uint64_t detected_ns)
 	if (absence != o->absence || o->model.container.health != o->engine_health) {
 		o->absence = absence;
 		o->engine_health = o->model.container.health;
-		agent_ports_clear(o);
+		agent_ports_restart(o);
 		recheck(o);
 	}
 	update(o, detected_ns, false);
@@ -241,8 +241,13 @@ static void on_check(const struct check_result *r, void *arg)
 {
 	struct own_backend *o = arg;
 
-	if (r->state == MODEL_HEALTH_PASSING && o->checked.state == MODEL_HEALTH_FAILING)
-		agent_ports_clear(o);
+	if (r->state == MODEL_HEALTH_PASSING && o->checked.state == MODEL_HEALTH_FAILING) {
+		/* A handshake shows only that the application listens again. */
+		if (o->model.check.kind == MODEL_CHECK_TCP)
+			agent_ports_restart(o);
+		else
+			agent_ports_clear(o);
+	}
 	if (r->state == MODEL_HEALTH_FAILING && o->is_counting)
 		agent_exam_check_failed(o);
 	o->checked = *r;

@@ -213,7 +213,7 @@ bool agent_ports_are_suspect(const struct own_backend *o)
 		const struct verdict_port *r = &o->port[i].record;
 
 		if (r->silence.since_ms || r->fault || r->silence.findings || r->share.is_pending ||
-		    o->port[i].exam)
+		    r->group.suspects || o->port[i].exam)
 			return true;
 	}
 	return false;
@@ -223,4 +223,10 @@ void agent_ports_clear(struct own_backend *o)
 {
 	for (size_t i = 0; i < o->port_count; i++)
 		verdict_port_clear(&o->port[i].record);
+}
+
+void agent_ports_restart(struct own_backend *o)
+{
+	for (size_t i = 0; i < o->port_count; i++)
+		verdict_port_restart(&o->port[i].record, agent_now_ms(o->agent));
 }

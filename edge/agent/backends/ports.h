@@ -48,6 +48,7 @@ struct check_of agent_check_of(const struct own_backend *o);
 struct own_port *agent_port_find(const struct own_backend *o, uint8_t l4_proto, uint16_t port);
 bool agent_ports_are_suspect(const struct own_backend *o); /* silent, faulty or under examination */
 void agent_ports_clear(struct own_backend *o);		   /* their silences and faults */
+void agent_ports_restart(struct own_backend *o);	   /* see verdict_port_restart() */
 void agent_exams_drop(struct own_backend *o);		   /* sends nothing */
 void agent_ports_free(struct own_backend *o);
 /* The sample's client, or zero if the sample concerns another port. */
@@ -65,7 +66,7 @@ int agent_path_udp_request(const struct own_backend *o, const struct own_port *p
 void agent_exam_tick(struct own_backend *o, struct own_port *p, uint64_t now_ms);
 /* A firewall can also fail a check, so the check's port is examined if it has a socket. */
 void agent_exam_check_failed(struct own_backend *o);
-/* Finds a socket that has closed while the port had no client. */
+/* Finds a socket that has closed while the port had no client, or that may be stuck while others serve. */
 void agent_exam_idle(struct own_backend *o, struct own_port *p, uint64_t now_ms);
 void agent_exam_refusal(struct own_backend *o, struct own_port *p, const struct ip_addr *client);
 

@@ -31,6 +31,7 @@ struct app {
 	bool is_page; /* a maintenance page answers every flow at once */
 	bool is_full; /* whenever junk comes, which it hands over to the next backend */
 	double loss;
+	unsigned delay_ms; /* is added to each reply */
 	struct verdict_port port;
 	struct verdict_history history;
 	struct verdict_traffic traffic; /* of this tick */
@@ -134,7 +135,7 @@ static void open_flow(const struct stream *s)
 	size_t owner = route_row(e, hash % e->row_count);
 	size_t idx = owner + (world.app[owner].is_full && s->is_ignored);
 	struct app *a = &world.app[idx];
-	uint64_t reply_ms = world.now_ms + (a->is_page ? 0 : s->delay_ms);
+	uint64_t reply_ms = world.now_ms + (a->is_page ? 0 : s->delay_ms) + a->delay_ms;
 	size_t tick = reply_ms / TICK_MS % DELAY_TICKS_MAX;
 	struct verdict_traffic *t = &a->traffic;
 	bool is_lost = drand48() < a->loss;

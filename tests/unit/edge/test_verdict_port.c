@@ -79,7 +79,7 @@ static const struct scene scenes[] = {
 	{"a split route in a pod with a UDP check",
 	 FAULT_SILENT,
 	 UDP | ANSWERS_PROBES,
-	 {.is_answer_due = true, .is_selective = true, .admits_no_client = true}},
+	 {.is_selective = true, .admits_no_client = true}},
 	{"one of a container's ports is dropped",
 	 FAULT_BLOCKED,
 	 UDP | NO_PROBES,
@@ -233,7 +233,7 @@ static void test_trials_come_ever_later_and_an_unused_one_ends_the_fault(void **
 
 static void test_a_trial_grows_until_a_client_comes_and_shrinks_while_it_waits(void **state)
 {
-	static const unsigned pct[] = {2, 6, 18, 54, 100, 100};
+	static const unsigned pct[] = {2, 6, 18, 54, 99, 99};
 	const struct scene mute = {.traits = UDP, .exam = {ARRIVES}};
 
 	(void)state;

@@ -281,6 +281,21 @@ static void test_junk_that_a_full_sibling_hands_over_is_no_fault(void **state)
 	}
 }
 
+static void test_late_error_pages_take_no_clients_back_from_a_prompt_peer(void **state)
+{
+	const struct scene s = {REAL(10, 8)};
+	struct counts c;
+
+	(void)state;
+	for (long seed = 0; seed < seeds(); seed++) {
+		begin(&s, "Nf", seed);
+		world.app[0].delay_ms = 8000;
+		assert_int_equal(world_run(7, s.real, none).ejections, 1);
+		c = world_run(40, s.real, none);
+		assert_in_range(c.flows - c.to_spares, 0, c.flows / 25);
+	}
+}
+
 static void test_the_only_backend_is_reported_and_stays_in_use(void **state)
 {
 	const struct scene s = {REAL(20, 3)};
@@ -656,6 +671,7 @@ int main(void)
 		cmocka_unit_test(test_a_primary_whose_replies_take_3_s_keeps_its_clients),
 		cmocka_unit_test(test_earlier_long_polls_do_not_witness_the_junk_that_follows),
 		cmocka_unit_test(test_junk_that_a_full_sibling_hands_over_is_no_fault),
+		cmocka_unit_test(test_late_error_pages_take_no_clients_back_from_a_prompt_peer),
 		cmocka_unit_test(test_the_only_backend_is_reported_and_stays_in_use),
 		cmocka_unit_test(
 			test_a_repaired_standby_takes_over_from_a_primary_that_still_fails),

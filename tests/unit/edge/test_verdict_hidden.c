@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Faults that the served share cannot show: crash loops, one stuck listener, and UDP clients that keep their sockets. */
+#include "tests/unit/edge/port_player.h"
+
+static void run(const struct scene *s, unsigned duration_ms, bool has_requests)
+{
+	for (unsigned ms = 0; ms < duration_ms; ms += STEP_MS)
+		step(s, has_requests);
+}
+
+/* ---- crash loops */
+
+static const struct scene listening[] = {
+	{.traits = ACCEPTS | ANSWERS_PROBES, .exam = {FOUND}},
+	{.traits = UDP, .exam = {ARRIVES}},
+};
+
+static void crash_and_listen(const struct scene *s)
+{
+	const struct scene closed = {.traits = (s->traits & UDP) | REFUSES, .exam = {ABSENT}};
+
+	step(&closed, true);
+	verdict_port_convict(&port, (struct verdict_finding){.fault = FAULT_CLOSED}, now_ms);
+	run(s, 4000, false);
+}
+
+static void test_an_application_that_crashes_again_without_serving_stays_out(void **state)
+{
+	(void)state;
+	for (const struct scene *s = listening; s < listening + 2; s++) {
+		begin(s->traits);
+		crash_and_listen(s);
+		assert_int_equal(port.fault, FAULT_NONE);
+		run(s, 1000, true);
+		for (int i = 0; i < 20; i++) {
+			crash_and_listen(s);
+			assert_int_equal(port.fault, FAULT_MUTE);
+			assert_int_equal(verdict_port_trial_pct(&port, now_ms), 0);
+		}
+		run(s, 20000, false);
+		assert_int_not_equal(verdict_port_trial_pct(&port, now_ms), 0);
+		serve(0);
+		assert_int_equal(port.fault, FAULT_NONE);
+	}
+}
+
+static void test_an_application_that_has_served_or_had_no_client_returns_at_once(void **state)
+{
+	(void)state;
+	for (const struct scene *s = listening; s < listening + 2; s++) {
+		begin(s->traits);
+		for (int i = 0; i < 6; i++) {
+			crash_and_listen(s);
+			assert_int_equal(port.fault, FAULT_NONE);
+			if (i % 2) {
+				serve(0);
+				run(s, 1000, true);
+			}
+		}
+	}
+}
+
+/* ---- listeners that share a port */
+
+static void serve_and_look(struct verdict_queues q)
+{
+	serve(0);
+	verdict_port_note_queues(&port, q, now_ms);
+}
+
+static void test_a_stuck_listener_is_a_fault_until_its_queue_shrinks(void **state)
+{
+	(void)state;
+	begin(0);
+	for (uint32_t i = 1; i <= 12; i++) {
+		assert_int_equal(port.fault, FAULT_NONE);
+		serve_and_look((struct verdict_queues){2 | i % 2, i, true});
+	}
+	serve(0);
+	run(listening, 5000, false);
+	assert_int_equal(port.fault, FAULT_STALLED);
+	verdict_port_note_queues(&port, (struct verdict_queues){.has_idle = true}, now_ms);
+	run(listening, 2000, false);
+	assert_int_equal(port.fault, FAULT_NONE);
+}
+
+static void test_busy_listeners_are_not_stuck(void **state)
+{
+	(void)state;
+	for (int kind = 0; kind < 4; kind++) {
+		begin(0);
+		for (uint32_t i = 0; i < 100; i++) {
+			const struct verdict_queues kinds[] = {
+				{3, 9 + i, false},	/* all are overloaded */
+				{1u << i % 3, 9, true}, /* they take turns */
+				{1, 9 + i % 8, true},	/* one reads in batches */
+				{1, 2, true},		/* its queue stays short */
+			};
+
+			serve_and_look(kinds[kind]);
+			assert_int_equal(port.fault, FAULT_NONE);
+		}
+	}
+}
+
+/* ---- UDP sessions */
+
+/* The clients take turns, and each step has one request. */
+static void converse(unsigned duration_ms, unsigned clients, bool has_replies)
+{
+	for (unsigned i = 0; i < duration_ms / STEP_MS; i++) {
+		struct verdict_traffic t = {.asked = client, .asked_bytes = REQUEST_BYTES};
+
+		t.asked.b[5] = (uint8_t)(i % clients);
+		t.sign[DP_SIGN_REQUEST] = 1;
+		t.sign[DP_SIGN_REPLY] = has_replies;
+		if (has_replies)
+			t.served = t.asked;
+		verdict_port_observe(&port, &t, now_ms);
+		step(&listening[1], false);
+	}
+}
+
+static void test_clients_that_keep_their_sockets_show_a_mute_application(void **state)
+{
+	(void)state;
+	begin(UDP);
+	converse(10000, 4, true);
+	converse(8500, 4, false);
+	assert_int_equal(port.fault, FAULT_MUTE);
+	converse(STEP_MS, 4, true);
+	assert_int_equal(port.fault, FAULT_NONE);
+}
+
+static void test_sessions_that_expect_no_reply_are_no_fault(void **state)
+{
+	(void)state;
+	begin(UDP); /* one client uploads */
+	converse(10000, 4, true);
+	converse(20000, 1, false);
+	assert_int_equal(port.fault, FAULT_NONE);
+
+	begin(UDP); /* only handshakes have got replies */
+	converse(3000, 2, true);
+	converse(20000, 2, false);
+	assert_int_equal(port.fault, FAULT_NONE);
+
+	begin(UDP); /* many clients send rare keepalives */
+	converse(10000, 30, true);
+	converse(30000, 30, false);
+	assert_int_equal(port.fault, FAULT_NONE);
+
+	begin(UDP); /* replies have paused before */
+	converse(10000, 4, true);
+	converse(5000, 4, false);
+	converse(1000, 4, true);
+	converse(12000, 4, false);
+	assert_int_equal(port.fault, FAULT_NONE);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_an_application_that_crashes_again_without_serving_stays_out),
+		cmocka_unit_test(
+			test_an_application_that_has_served_or_had_no_client_returns_at_once),
+		cmocka_unit_test(test_a_stuck_listener_is_a_fault_until_its_queue_shrinks),
+		cmocka_unit_test(test_busy_listeners_are_not_stuck),
+		cmocka_unit_test(test_clients_that_keep_their_sockets_show_a_mute_application),
+		cmocka_unit_test(test_sessions_that_expect_no_reply_are_no_fault),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
