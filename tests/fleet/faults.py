@@ -24,7 +24,7 @@ from bans import banned
 from mesh import EDGE, ROUTER
 from steps import added, dead_gateway, default_check, deleted, full_queue, joined
 from steps import killed, link, mode, nft, ordered, policy, removed, setting, shell
-from steps import signals, started, tc, unready, vpn
+from steps import crash_loop, on_all_backends, signals, started, tc, unready, vpn
 
 # The namespaces of a backend's application and of its node.
 APP, NODE = "{space}", "{node}"
@@ -120,6 +120,8 @@ app_fault("stopped", signals(signal.SIGSTOP, signal.SIGCONT))
 app_fault("mute", mode("mute"), needs="app!=one-way")
 app_fault("lossy", mode("lossy"), needs="app!=one-way")
 app_fault("full", mode("full"), needs="protocol=tcp")
+app_fault("crash-loop", crash_loop(), needs="app!=one-way")
+app_fault("stuck-listener", mode("uneven"), needs="protocol=tcp")
 app_fault("hangs-up", mode("hangs up"), needs="protocol=tcp")
 app_fault(
     "on-loopback",
@@ -418,4 +420,6 @@ NOT_ALLOWED = (
 # Only replies tell a worker which clients its firewall is meant to admit.
 for verb in "drop", "reject":
     rule = nft(APP, "input", f"{NOT_ALLOWED} {verb}")
+    # A pod that ignores the datagrams that its siblings answer looks like a hung one.
+    rule = on_all_backends(rule, "place=kubernetes protocol=udp check!=request")
     calm(f"allow-list-{verb}", STRANGERS, rule, needs="origin=home app!=one-way")

@@ -118,6 +118,9 @@ class Oracle:
         # Its relay opens a port only after the backend is published.
         if self.has("place=proxy fault=add"):
             return True
+        # The repair of a removal adds the backend again.
+        if self.has("place=proxy fault=remove"):
+            return any(b.node.name in case.mesh.old for b in case.victims)
         return self.has("return=direct") and case.fault.outage_s > 0
 
     def _is_cut(self):
@@ -137,7 +140,9 @@ class Oracle:
         if self.has("udp_suspect=stay protocol=udp") and case.fault.group:
             return case.began + PROMISE_S + (30 if self.has("reset_after=30s") else 3)
         losses = sorted(r.sent for r in lost(case.results(case.calm_until)))
-        is_weak = self.has("fault=app-lossy") or self.has("app=polls")
+        is_weak = self.has("fault=app-lossy|app-stuck-listener") or self.has(
+            "app=polls"
+        )
         each = WEAK_EVIDENCE_FLOWS if is_weak else EVIDENCE_FLOWS
         needed = max(1, len(self.broken)) * (1 if self.is_certain else each)
         if not losses:
@@ -373,7 +378,8 @@ class Oracle:
             return
         if case.fault.script and not self.has("near=2|3 spill=default app=long"):
             return
-        near = [b for b in self.working if b.node.region == HOME]
+        # closed_backends() judges the clients that stay with a drained backend.
+        near = [b for b in self.service.present() if b.node.region == HOME]
         names = {None, *(b.name for b in near if b.role != "standby")}
         flows = case.results(case.began) if case.fault.script else self.late
         flows = [r for r in flows if r.region == HOME and r.sent > case.compared_until]

@@ -5,6 +5,8 @@ Names in braces are the backend's words; see service.py.
 """
 
 import contextlib
+import itertools
+import threading
 
 from mesh import Failure, wait_until
 from service import end
@@ -20,6 +22,16 @@ def shell(backend, space, damage, repair):
     backend.shell(space, damage)
     yield
     backend.shell(space, repair)
+
+
+@step
+def on_all_backends(backend, damage, cases):
+    """In these cases, the siblings get the damage too."""
+    service = backend.service
+    with contextlib.ExitStack() as stack:
+        for each in service.present() if service.has(cases) else [backend]:
+            stack.enter_context(damage(each))
+        yield
 
 
 @step
@@ -57,6 +69,25 @@ def signals(backend, damage, repair):
 def mode(backend, name):
     backend.set_mode(name)
     yield
+    backend.set_mode("well")
+
+
+@step
+def crash_loop(backend):
+    """Each run of the application listens too briefly to be found hung."""
+    is_repaired = threading.Event()
+
+    def run():
+        for name, seconds in itertools.cycle([("quit", 1), ("full", 2)]):
+            backend.set_mode(name)
+            if is_repaired.wait(seconds):
+                return
+
+    thread = threading.Thread(target=run, daemon=True)
+    thread.start()
+    yield
+    is_repaired.set()
+    thread.join()
     backend.set_mode("well")
 
 
