@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Carries queries and replies between two nodes. If their tunnel is bypassed, the messages go through the same relay as the traffic. */
+/* Carries queries and replies between two nodes. If their tunnel is bypassed, the messages go through a relay.
+ * That is the traffic's relay at first. Traffic needs only its kernel, but messages need its edged, so queries can find another. */
 #include <string.h>
 
 #include "edge/agent/flows/internal.h"
@@ -32,17 +33,23 @@ static enum gossip_state find_node(const struct agent *a, const struct node_id *
 	return m.state;
 }
 
+/* NULL: the tunnel to this address is not bypassed. */
+static struct probed *find_bypassed(const struct agent *a, const struct gossip_addr *addr)
+{
+	struct probed *p = agent_probed(a, addr->ip);
+
+	return p && p->relay_name[0] ? p : NULL;
+}
+
 bool agent_direct_addr(const struct agent *a, const struct node_id *id,
 		       struct gossip_addr *ret_addr)
 {
 	enum gossip_state state = find_node(a, id, ret_addr);
-	const struct probed *p;
 
 	if (state != GOSSIP_HEADLESS)
 		return state == GOSSIP_ALIVE;
 	/* With summaries, gossip cannot use a relay in another region, so a running node behind one looks headless. */
-	p = agent_probed(a, ret_addr->ip);
-	return p && p->relay_name[0];
+	return find_bypassed(a, ret_addr) != NULL;
 }
 
 /* The message has an envelope that names `far`, unless that is NULL. */
@@ -59,31 +66,78 @@ static void send_message(struct agent *a, const struct gossip_addr *to, const st
 		gossip_loop_send_direct(a->loop, to, buf, at + (size_t)len);
 }
 
+/* False: nothing was sent, because the relay's edged is not alive or the payload is too long. */
+static bool send_through(struct agent *a, const struct node_id *relay,
+			 const struct node_id *receiver, const uint8_t *payload, size_t len)
+{
+	const struct envelope envelope = {ENVELOPE_TAG, LEG_TO_RELAY, *receiver};
+	uint8_t buf[GOSSIP_DIRECT_MAX];
+	struct gossip_addr to;
+
+	if (len > sizeof(buf) - sizeof(envelope) || find_node(a, relay, &to) != GOSSIP_ALIVE)
+		return false;
+	memcpy(buf, &envelope, sizeof(envelope));
+	memcpy(buf + sizeof(envelope), payload, len);
+	gossip_loop_send_direct(a->loop, &to, buf, sizeof(envelope) + len);
+	return true;
+}
+
+/* No reply shows that this message is lost, so it prefers the relay that the prober watches. */
 void agent_direct_send(struct agent *a, const struct node_id *id, const struct gossip_addr *addr,
 		       const uint8_t *payload, size_t len)
 {
-	const struct probed *p = agent_probed(a, addr->ip);
-	uint8_t buf[GOSSIP_DIRECT_MAX];
-	struct gossip_addr relay;
+	const struct probed *p = find_bypassed(a, addr);
 
-	if (!p || !p->relay_name[0] || find_node(a, &p->relay_id, &relay) != GOSSIP_ALIVE) {
-		gossip_loop_send_direct(a->loop, addr, payload, len);
-	} else if (len <= sizeof(buf) - sizeof(struct envelope)) {
-		memcpy(buf, &(struct envelope){ENVELOPE_TAG, LEG_TO_RELAY, *id},
-		       sizeof(struct envelope));
-		memcpy(buf + sizeof(struct envelope), payload, len);
-		gossip_loop_send_direct(a->loop, &relay, buf, sizeof(struct envelope) + len);
-	}
+	if (p && (send_through(a, &p->relay_id, id, payload, len) ||
+		  send_through(a, &p->query_relay_id, id, payload, len)))
+		return;
+	gossip_loop_send_direct(a->loop, addr, payload, len);
+}
+
+/* Sends a query through other nodes than its present relay. One that has just stopped is left out. */
+static void seek_relay(struct agent *a, struct probed *p, const struct node_id *receiver,
+		       const uint8_t *query, size_t len)
+{
+	const struct probed *relay[AGENT_RELAYS_MAX];
+	size_t count = agent_bypass_candidates(a, p, RELAY_FOR_QUERIES, relay);
+
+	p->is_query_relay_sought = true;
+	if (node_id_cmp(&p->relay_id, &p->query_relay_id) != 0)
+		(void)send_through(a, &p->relay_id, receiver, query, len);
+	for (size_t i = 0; i < count; i++)
+		(void)send_through(a, &relay[i]->id, receiver, query, len);
+}
+
+/* The first relay that brings a reply ends the search. */
+static void note_relay(struct agent *a, const struct node_id *relay,
+		       const struct envelope *envelope)
+{
+	struct gossip_addr addr;
+	struct probed *p =
+		agent_direct_addr(a, &envelope->far, &addr) ? find_bypassed(a, &addr) : NULL;
+
+	if (!p || !p->is_query_relay_sought)
+		return;
+	p->query_relay_id = *relay;
+	p->is_query_relay_sought = false;
 }
 
 void agent_direct_ask(struct agent *a, const struct node_id *id, const struct gossip_addr *addr,
-		      const struct flow_message *query)
+		      const struct flow_message *query, bool is_overdue)
 {
+	struct probed *p = find_bypassed(a, addr);
 	uint8_t buf[GOSSIP_DIRECT_MAX];
 	int len = flow_message_encode(query, buf, sizeof(buf));
 
-	if (len > 0)
-		agent_direct_send(a, id, addr, buf, (size_t)len);
+	if (len <= 0)
+		return;
+	if (p) {
+		if (send_through(a, &p->query_relay_id, id, buf, (size_t)len) && !is_overdue)
+			return;
+		seek_relay(a, p, id, buf, (size_t)len);
+	}
+	/* A bypassed tunnel may be only lossy or narrow, or may just have been repaired. */
+	gossip_loop_send_direct(a->loop, addr, buf, (size_t)len);
 }
 
 static void forward(struct agent *a, const struct node_id *sender, const struct node_id *receiver,
@@ -103,6 +157,7 @@ static void forward(struct agent *a, const struct node_id *sender, const struct 
 void agent_flows_recv(struct agent *a, const struct node_id *sender, const struct gossip_addr *from,
 		      const uint8_t *payload, size_t len)
 {
+	const struct node_id *last_hop = sender;
 	struct envelope envelope = {0};
 	struct flow_message m, reply;
 
@@ -121,6 +176,8 @@ void agent_flows_recv(struct agent *a, const struct node_id *sender, const struc
 	if (flow_message_decode(payload, len, &m)) {
 		agent_recent_recv(a, sender, payload, len);
 	} else if (m.is_reply) {
+		if (envelope.tag)
+			note_relay(a, last_hop, &envelope);
 		agent_survey_reply(a, sender, &m);
 	} else {
 		uint32_t end = m.read.piece + m.read.burst;

@@ -150,8 +150,9 @@ bool agent_direct_addr(const struct agent *a, const struct node_id *id,
 /* Through the relay, if the tunnel is bypassed. The payload must then leave room for the envelope. */
 void agent_direct_send(struct agent *a, const struct node_id *id, const struct gossip_addr *addr,
 		       const uint8_t *payload, size_t len);
+/* The query also searches for another relay, if the present one has stopped or a reply is overdue. */
 void agent_direct_ask(struct agent *a, const struct node_id *id, const struct gossip_addr *addr,
-		      const struct flow_message *query);
+		      const struct flow_message *query, bool is_overdue);
 
 /* ---- survey.c: queries to many nodes, repeated until each has replied or its time is up */
 struct survey_query {

@@ -13,6 +13,7 @@
 #define RETRY_MS 250	 /* without a reply */
 #define TRIES 4		 /* a node that let all of them pass gets only one in later surveys */
 #define READ_TRIES 5	 /* of a read, whose user waits for the nodes that have just died */
+#define RELAY_TRIES 2	 /* before others are tried; one may be too short for a distant relay */
 #define PENDING_MS                                                                                 \
 	10 /* after a pending reply, plus a quarter of the time that the survey has taken */
 
@@ -109,7 +110,9 @@ static void ask(struct agent *a, const struct survey *s, size_t i)
 		q->tries++;
 		q->is_pending = false;
 		q->due_ms = now_ms + RETRY_MS;
-		agent_direct_ask(a, &q->node, &to, &q->message);
+		agent_direct_ask(a, &q->node, &to, &q->message,
+				 q->tries > RELAY_TRIES ||
+					 find_silent(&a->flows->surveys, &q->node));
 	}
 }
 

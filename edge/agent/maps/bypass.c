@@ -19,9 +19,16 @@ static bool can_relay(const struct agent *a, const struct probed *relay, const s
 	       ip_is_v4(&relay->addr) == ip_is_v4(&to->addr);
 }
 
+static bool can_take_over_queries(const struct probed *relay, const struct probed *to)
+{
+	return relay->facts.may_bypass && node_id_cmp(&relay->id, &to->relay_id) != 0 &&
+	       node_id_cmp(&relay->id, &to->query_relay_id) != 0;
+}
+
 struct drawn_region {
 	uint32_t rank; /* a random order of the regions; 0 = the slot is free */
-	uint32_t node_count, node_idx;
+	uint32_t node_count;
+	const struct probed *node;
 };
 
 /* The slot of the region with this rank. It replaces the lowest one, or gets NULL if all others are higher. */
@@ -41,8 +48,8 @@ static struct drawn_region *slot_of(struct drawn_region drawn[AGENT_RELAYS_MAX],
 	return lowest;
 }
 
-size_t agent_bypass_candidates(const struct agent *a, const struct probed *to,
-			       uint32_t ret_node_idx[AGENT_RELAYS_MAX])
+size_t agent_bypass_candidates(const struct agent *a, const struct probed *to, enum relay_use use,
+			       const struct probed *ret_relay[AGENT_RELAYS_MAX])
 {
 	struct drawn_region drawn[AGENT_RELAYS_MAX] = {0}, *r;
 	unsigned int seed = randombytes_random();
@@ -50,14 +57,15 @@ size_t agent_bypass_candidates(const struct agent *a, const struct probed *to,
 	size_t count = 0;
 
 	for (const struct probed *p = a->view->probed; p; p = p->hh.next) {
-		if (!can_relay(a, p, to))
+		if (!can_relay(a, p, to) ||
+		    (use == RELAY_FOR_QUERIES && !can_take_over_queries(p, to)))
 			continue;
 		r = slot_of(drawn, (hash32(p->region, strlen(p->region)) | 1) * shuffle);
 		if (r && (uint32_t)rand_r(&seed) % ++r->node_count == 0)
-			r->node_idx = p->node_idx;
+			r->node = p;
 	}
 	for (; count < AGENT_RELAYS_MAX && drawn[count].rank; count++)
-		ret_node_idx[count] = drawn[count].node_idx;
+		ret_relay[count] = drawn[count].node;
 	return count;
 }
 
@@ -80,7 +88,7 @@ static void name_relay(struct agent *a, struct probed *p, uint32_t relay_idx)
 	     relay = relay->hh.next) {
 		if (relay->node_idx != relay_idx)
 			continue;
-		p->relay_id = relay->id;
+		p->relay_id = p->query_relay_id = relay->id;
 		snprintf(p->relay_name, sizeof(p->relay_name), "%s",
 			 agent_node_name(a, &relay->id, name));
 	}

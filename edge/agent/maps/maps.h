@@ -174,9 +174,13 @@ void agent_probing_close(struct agent *a);
 
 /* ---- bypass.c */
 #define AGENT_RELAYS_MAX 8
+enum relay_use {
+	RELAY_FOR_TRAFFIC,
+	RELAY_FOR_QUERIES, /* its edged runs, and it is neither of the peer's present relays */
+};
 /* Draws one reachable node of each region, or of some random regions if there are too many. Returns their number. */
-size_t agent_bypass_candidates(const struct agent *a, const struct probed *to,
-			       uint32_t ret_node_idx[AGENT_RELAYS_MAX]);
+size_t agent_bypass_candidates(const struct agent *a, const struct probed *to, enum relay_use use,
+			       const struct probed *ret_relay[AGENT_RELAYS_MAX]);
 void agent_bypass_adopt(const struct agent *a, struct probed *p); /* from an earlier edged */
 void agent_bypass_write(struct agent *a, struct probed *p);
 

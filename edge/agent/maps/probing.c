@@ -67,14 +67,17 @@ static void send_ping(const struct agent *a, const struct prober_peer *record,
 static void send_bypass_pings(const struct agent *a, const struct prober_peer *record,
 			      struct ping_request r)
 {
-	uint32_t relay_idx[1 + AGENT_RELAYS_MAX] = {record->bypass.relay_idx};
-	size_t count = relay_idx[0] != 0;
+	const struct probed *relay[AGENT_RELAYS_MAX];
+	size_t count = 0;
 
+	r.relay_idx = record->bypass.relay_idx;
+	if (r.relay_idx)
+		send_ping(a, record, r);
 	if (bypass_is_searching(&record->bypass, agent_now_ms(a)))
-		count += agent_bypass_candidates(a, (const struct probed *)record,
-						 relay_idx + count);
+		count = agent_bypass_candidates(a, (const struct probed *)record, RELAY_FOR_TRAFFIC,
+						relay);
 	for (size_t i = 0; i < count; i++) {
-		r.relay_idx = relay_idx[i];
+		r.relay_idx = relay[i]->node_idx;
 		send_ping(a, record, r);
 	}
 }

@@ -107,6 +107,9 @@ struct probed {
 	uint32_t node_idx; /* in the maps, 0 = none */
 	uint32_t named_relay_idx;
 	struct node_id relay_id; /* if there is a relay_name */
+	/* The same node, until flows/direct.c searches for another and gets a reply through it. */
+	struct node_id query_relay_id;
+	bool is_query_relay_sought;
 	char region[MODEL_NAME_MAX], relay_name[MODEL_NAME_MAX];
 	uint64_t lost_due_ms; /* when a broken tunnel is logged as lost, 0 = never */
 	uint64_t sent_ms;     /* when it was last sent traffic */

@@ -119,6 +119,13 @@ lab_start ams-1 edged
 ok '... and after its restart' eval 'soon goes_through "fra-?" && all_go_on'
 
 used=$(relay ams-1 far nyc-1)
+lacks() { is "$(lab_ctl ams-1 --json stats --all | jq -r '.unanswered[].node')" "$1"; } # NODE
+lab_kill "$used" edged KILL
+ok "stats --all crosses the cut without the relay's edged" soon lacks "$used"
+lab_start "$used" edged
+ok '... and has all nodes when that edged is back' soon lacks ''
+
+used=$(relay ams-1 far nyc-1)
 lab_in r-fra ip link set "$used" down
 ok 'the other node in fra replaces a failed relay' soon goes_through "fra-$((3 - ${used#fra-}))"
 ok '... and all flows go on' all_go_on

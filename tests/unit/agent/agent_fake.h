@@ -89,6 +89,7 @@ static struct {
 	struct gossip_addr to;
 	uint8_t payload[GOSSIP_DIRECT_MAX];
 	size_t len, count;
+	size_t count_to[256]; /* by the last byte of the address */
 } direct;
 
 void gossip_loop_send_direct(struct gossip_loop *l, const struct gossip_addr *to,
@@ -99,6 +100,7 @@ void gossip_loop_send_direct(struct gossip_loop *l, const struct gossip_addr *to
 	memcpy(direct.payload, payload, len);
 	direct.len = len;
 	direct.count++;
+	direct.count_to[to->ip[15]]++;
 }
 
 static const struct agent_order by_me = {.author = "me", .reason = "why"};

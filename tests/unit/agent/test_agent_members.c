@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* What the agent does about members that it cannot hear. */
+#include <sys/param.h>
+
 #include "edge/agent/flows/internal.h"
 #include "edge/agent/link/link.h"
 #include "gossip/core/membership/member.h"
@@ -65,6 +67,110 @@ static void test_query_when_a_headless_node_has_a_bypass_then_it_is_sent(void **
 	node_stop(*state);
 }
 
+/* Each node's key, its index in the maps, and the last byte of its address. */
+enum { TARGET = 2, RELAY, SPARE, STOPPED, DISTANT, PEERS_END };
+static struct probed peer[PEERS_END];
+static struct survey_query query;
+
+static void add_peer(uint8_t key, const char *region, enum gossip_state state)
+{
+	const struct member *m = add_silent_member(key, state);
+	struct probed *p = &peer[key];
+
+	*p = (struct probed){
+		.id = m->id, .node_idx = key, .facts.may_bypass = state == GOSSIP_ALIVE};
+	snprintf(p->region, sizeof(p->region), "%s", region);
+	memcpy(p->addr.b, m->card.addr.ip, sizeof(p->addr.b));
+	HASH_ADD(hh, current->agent->view->probed, addr, sizeof(p->addr), p);
+}
+
+static void on_surveyed(void *arg)
+{
+	(void)arg;
+}
+
+static void start_bypassed_survey(struct node *n, enum gossip_state relay_state)
+{
+	const struct survey_config survey = {
+		.query = &query, .query_count = 1, .timeout_ms = 60000, .cb = on_surveyed};
+
+	node_start(n, false);
+	add_peer(TARGET, "nyc", GOSSIP_ALIVE);
+	add_peer(RELAY, "fra", relay_state);
+	add_peer(SPARE, "fra", GOSSIP_ALIVE);
+	add_peer(STOPPED, "fra", GOSSIP_HEADLESS);
+	add_peer(DISTANT, "syd", GOSSIP_ALIVE);
+	assert_int_equal(agent_world_renew(n->agent), 0);
+	bypass_adopt(&peer[TARGET].record.bypass, RELAY);
+	agent_bypass_write(n->agent, &peer[TARGET]);
+	query = (struct survey_query){.node = peer[TARGET].id};
+	assert_int_equal(agent_survey_start(n->agent, &survey), 0);
+}
+
+/* Only the survey's timer runs, so the prober leaves the peers as they are. */
+static void expect_next_attempt(unsigned int receivers)
+{
+	uv_timer_t *timer = &current->agent->flows->surveys.timer;
+
+	memset(&direct, 0, sizeof(direct));
+	now_ms = MAX(now_ms, query.due_ms);
+	timer->timer_cb(timer);
+	for (unsigned int i = 0; i < PEERS_END; i++)
+		assert_int_equal(direct.count_to[i], receivers >> i & 1);
+}
+
+static void reply_through(uint8_t relay)
+{
+	const struct flow_message reply = {
+		.id = query.message.id, .is_reply = true, .is_pending = true};
+	uint8_t buf[GOSSIP_DIRECT_MAX] = {0xc1, 2};
+	int len = flow_message_encode(&reply, buf + DIRECT_ENVELOPE_BYTES,
+				      sizeof(buf) - DIRECT_ENVELOPE_BYTES);
+
+	memcpy(buf + 2, query.node.b, sizeof(query.node.b));
+	agent_flows_recv(current->agent, &peer[relay].id, &(struct gossip_addr){0}, buf,
+			 DIRECT_ENVELOPE_BYTES + (size_t)len);
+}
+
+static void expect_report_through(uint8_t relay)
+{
+	struct gossip_addr to;
+
+	direct.count = 0;
+	assert_true(agent_direct_addr(current->agent, &query.node, &to));
+	agent_direct_send(current->agent, &query.node, &to, (const uint8_t *)"report", 6);
+	assert_int_equal(direct.count, 1);
+	assert_int_equal(direct.to.ip[15], relay);
+}
+
+static void test_query_when_the_relay_is_headless_then_the_quickest_node_takes_over(void **state)
+{
+	start_bypassed_survey(*state, GOSSIP_HEADLESS);
+	expect_next_attempt(1 << TARGET | 1 << SPARE | 1 << DISTANT);
+	reply_through(SPARE);
+	reply_through(DISTANT);
+	expect_next_attempt(1 << SPARE);
+	expect_report_through(SPARE);
+	HASH_CLEAR(hh, current->agent->view->probed);
+	node_stop(*state);
+}
+
+static void test_query_when_a_live_relay_brings_no_reply_then_others_are_tried(void **state)
+{
+	const uint8_t relay[] = {RELAY, SPARE, RELAY};
+
+	start_bypassed_survey(*state, GOSSIP_ALIVE);
+	for (size_t i = 0; i < sizeof(relay); i++) {
+		reply_through(relay[i]);
+		expect_report_through(RELAY);
+		expect_next_attempt(1u << relay[i]);
+		expect_next_attempt(1u << relay[i]);
+		expect_next_attempt(1 << TARGET | 1 << RELAY | 1 << SPARE | 1 << DISTANT);
+	}
+	HASH_CLEAR(hh, current->agent->view->probed);
+	node_stop(*state);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -72,6 +178,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		CASE(test_member_when_dead_without_records_then_forgotten),
 		CASE(test_query_when_a_headless_node_has_a_bypass_then_it_is_sent),
+		CASE(test_query_when_the_relay_is_headless_then_the_quickest_node_takes_over),
+		CASE(test_query_when_a_live_relay_brings_no_reply_then_others_are_tried),
 	};
 
 	return cmocka_run_group_tests(tests, setup_net, NULL);
