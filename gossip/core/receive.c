@@ -96,6 +96,10 @@ static void dispatch(struct gossip_core *c, struct member *from, const struct go
 			sync_start(c, from);
 		if (role == PROBE_JOIN)
 			c->members->is_joined = true;
+		/* The challenge has the version of this ack, so the member can read it. Its own ack causes no further one. */
+		if (role != PROBE_FREE && role != PROBE_CHALLENGE && role != PROBE_JOIN &&
+		    version_needs_card(c, from))
+			suspect_challenge(c, addr);
 		break;
 	case WIRE_ASK:
 		suspect_on_ask(c, from, msg);

@@ -367,6 +367,43 @@ test_restart_when_not_all_can_talk_with_it_any_more_then_it_is_out_until_they_ca
 	sim_seeds(3, one_too_far);
 }
 
+/* The disk does not keep the members' versions, so no restarted node knows that one member is older. That member is no seed. */
+static void restart_all_but_one(uint64_t seed)
+{
+	size_t old = NODES - 1;
+	struct sim *s = new_regions(seed, seed % 2 ? 0 : NODES / 2);
+
+	for (size_t i = 0; i < NODES; i++)
+		speaks[i] = (struct version_range){1, 1};
+	sim_start_all(s, 500);
+	must_be_one(s, "start");
+	sim_run(s, 20000); /* until no member record is news */
+	for (size_t i = 0; i < old; i++)
+		sim_crash(s, i);
+	sim_run(s, 20); /* their last packets arrive */
+	for (size_t i = 0; i < old; i++) {
+		speaks[i].hi = 2;
+		sim_start(s, i);
+	}
+	assert_int_equal(sim_put(s, 0, SIM_KIND, "load", 1, false), 0);
+	for (unsigned int t = 0; t < 500; t++) {
+		sim_run(s, 10);
+		assert_true(is_well_but(s, NODES));
+	}
+	for (size_t i = 0; i < old; i++)
+		if (are_mates(s, i, old))
+			assert_int_equal(version_spoken(s->node[i].core), 1);
+	must_be_one(s, "all but one have restarted");
+	sim_free(s);
+}
+
+static void
+test_restart_when_no_node_remembers_the_old_member_then_all_use_its_version(void **state)
+{
+	(void)state;
+	sim_seeds(4, restart_all_but_one);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -381,6 +418,8 @@ int main(void)
 			test_upgrade_when_all_others_leave_a_version_out_then_one_that_can_talk_with_them_does),
 		cmocka_unit_test(
 			test_restart_when_not_all_can_talk_with_it_any_more_then_it_is_out_until_they_can),
+		cmocka_unit_test(
+			test_restart_when_no_node_remembers_the_old_member_then_all_use_its_version),
 	};
 
 	return cmocka_run_group_tests_name("versions", tests, NULL, NULL);

@@ -89,9 +89,8 @@ static void fill_probe(struct gossip_core *c, struct wire_out *o, struct probe *
 		p->m->reach.row_told = p->m->reach.row_acked;
 	dissem_fill(c, o, p->m);
 	if (p->m)
-		p->row_seq = !p->is_sent || p->row_seq == p->m->reach.row_told
-				     ? p->m->reach.row_told
-				     : 0;
+		p->row_seq =
+			!p->sends || p->row_seq == p->m->reach.row_told ? p->m->reach.row_told : 0;
 }
 
 static void send_probe(struct gossip_core *c, struct probe *p)
@@ -108,14 +107,14 @@ static void send_probe(struct gossip_core *c, struct probe *p)
 	if (p->role == PROBE_OWN && !c->detector->unanswered_ms)
 		c->detector->unanswered_ms = c->now_ms;
 	/* Which of several is answered can't be told. */
-	p->said = !p->is_sent || p->said == sync_word(c) ? sync_word(c) : 0;
-	version_knock(c, &o, p->m);
+	p->said = !p->sends || p->said == sync_word(c) ? sync_word(c) : 0;
+	version_knock(c, &o, p->m, p->cookie + p->sends);
 	wire_put_cookie(&o, p->cookie);
 	sync_put_digest(c, &o);
 	if (!p->m)
 		wire_put_flags(&o, WIRE_F_STRANGER);
 	fill_probe(c, &o, p);
-	p->is_sent = true;
+	p->sends++;
 	dissem_send(c, &o, &p->addr, 1);
 	c->n.probes_sent++;
 }

@@ -52,7 +52,8 @@ struct probe {
 	uint64_t sent_ms, next_ms;
 	uint64_t detour_ms; /* when answers through third regions are overdue; 0: do not wait */
 	unsigned int stage; /* 0: first probe is out; 1..: rounds of the burst done */
-	bool is_sent, is_data_acked, is_pinged, is_helped;
+	unsigned int sends;
+	bool is_data_acked, is_pinged, is_helped;
 	struct member *helper[PROBE_HELPERS];
 	struct member *requester; /* asked */
 	uint64_t requester_cookie;

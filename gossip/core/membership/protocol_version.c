@@ -96,15 +96,20 @@ void version_begin(const struct gossip_core *c, struct wire_out *o, uint8_t *buf
 	wire_begin_as(o, buf, cap, type, v);
 }
 
-void version_knock(struct gossip_core *c, struct wire_out *o, const struct member *m)
+bool version_needs_card(const struct gossip_core *c, const struct member *m)
+{
+	return !m->card.version.lo && c->cfg.version.lo < c->cfg.version.hi;
+}
+
+void version_knock(struct gossip_core *c, struct wire_out *o, const struct member *m, uint64_t turn)
 {
 	const struct version_range *own = &c->cfg.version;
-	uint8_t v = own->lo;
+	uint8_t v;
 
 	/* All seeds hear the next version in each round. */
-	if (own->hi > own->lo)
-		v = (uint8_t)(own->lo + (m ? core_random(c) : c->members->version.knocks) %
-						(own->hi - own->lo + 1u));
+	if (!m)
+		turn = c->members->version.knocks;
+	v = (uint8_t)(own->lo + turn % (own->hi - own->lo + 1u));
 	if (m && m->state <= GOSSIP_SUSPECT && m->card.version.lo)
 		v = c->members->version.spoken;
 	else if (c->members->version.asked)

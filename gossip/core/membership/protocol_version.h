@@ -33,9 +33,14 @@ static inline uint8_t version_spoken(const struct gossip_core *c)
 void version_begin(const struct gossip_core *c, struct wire_out *o, uint8_t *buf, size_t cap,
 		   enum wire_type type);
 
-/* Begin a probe in c->dgram: to whom we don't know, or hold for dead, in the version that it spoke just now, or in one of ours by
- * chance. */
-void version_knock(struct gossip_core *c, struct wire_out *o, const struct member *m);
+/* A member from the disk has no versions, so it may be unable to read the spoken one. Anti-entropy then cannot bring its card, and
+ * a challenge must ask for it. */
+bool version_needs_card(const struct gossip_core *c, const struct member *m);
+
+/* Begin a probe in c->dgram. If the receiver is dead or its versions are unknown, the probe has the version of the message that is
+ * being handled. Without such a message, consecutive values of `turn` try each version of this node. */
+void version_knock(struct gossip_core *c, struct wire_out *o, const struct member *m,
+		   uint64_t turn);
 
 /* `m` counts, or counts no more: around every change of its card and its state. */
 void version_count(struct gossip_core *c, const struct member *m);
