@@ -4,6 +4,7 @@
 # The benchmarks link the simulator too.
 SIM_LIB  := $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard tests/sim/sim_*.c)))
 include tests/bench/bench.mk
+include tests/lib/fast_build.mk
 
 # The lab's QUIC server needs a library that nothing else does; without it tests/net/forwarding/test_quic_migration.sh skips.
 QUIC_PKGS := libngtcp2 libngtcp2_crypto_gnutls gnutls
@@ -80,7 +81,7 @@ demo: deps
 
 test: ## install what is missing, build, lint, run the quick tests (ALL=1: those of test-long too, in the same run)
 test: deps
-	$(Q)$(MAKE) --no-print-directory $(if $(ALL),test-deps) lint lab
+	$(Q)$(MAKE) --no-print-directory $(if $(ALL),test-deps) lint lab $(call programs_of,$(if $(ALL),$(TESTS),$(QUICK)))
 	$(Q)$(MAKE) --no-print-directory $(if $(ALL),check,check-quick) REQUIRE=bpf,net
 
 # Each test installs what it needs, and reports a failure to do so. But each run of apt costs ten CPU seconds, so a run of
@@ -264,6 +265,7 @@ $(OUT)/bpf/dp.bpf.o: FORCE
 	@mkdir -p $(@D)
 	$(Q)cp -pu build/std/bpf/dp.bpf.o $@
 endif
+$(OUT)/next/bpf/dp.bpf.o $(OUT)/tests/bench/bench.bpf.o build/arm64-unoptimised/bpf/dp.bpf.o: BPF_CFLAGS += $(FAST_BPF_CFLAGS)
 $(OUT)/next/bpf/dp.bpf.o: bpf/dp.bpf.c Makefile
 	$(call say,BPF,$< of the next ABI)
 	@mkdir -p $(@D)

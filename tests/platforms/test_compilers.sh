@@ -18,9 +18,13 @@ ok 'Debian offers several versions of clang' test ${#compilers[@]} -eq 2
 needs=()
 for clang in "${compilers[@]}"; do needs+=("$clang:$clang"); done
 
+# Debian's ccache does not have a link for every version of clang.
+cache=''
+[[ $PATH != */usr/lib/ccache* ]] || cache=$(command -v ccache)
+
 compiles() { # CLANG
 	packaging/deps.sh "${needs[@]}" &&
-		env -u MAKEFLAGS -u MAKELEVEL make -s -j1 WERROR=-Werror OUT="$dir/$1" CLANG="$1" "$dir/$1"/bpf/{dp,front}.skel.h
+		env -u MAKEFLAGS -u MAKELEVEL make -s -j1 WERROR=-Werror OUT="$dir/$1" CLANG="$cache $1" "$dir/$1"/bpf/{dp,front}.skel.h
 }
 for clang in "${compilers[@]}"; do
 	ok "$clang compiles the programs" compiles "$clang"
