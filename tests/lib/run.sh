@@ -51,7 +51,10 @@ run_one() { # ARG
 	# Its nice value lets sample_cpu count its time as unused.
 	if is_idle "$1"; then first=(nice -n 19 chrt --idle 0 prlimit "--cpu=$limit") limit=$((limit * 10)); fi
 	# Under sanitizers worlds are slow, and the same ones run without.
-	case $path in */address,*) export SEEDS=${SEEDS:-4} ;; esac
+	case $path in
+	*/sim/test_load | */sim/test_ephemeral | */sim/test_region_deletions | */sim/test_versions) ;; # at most four by default
+	*/address,*) export SEEDS=${SEEDS:-4} ;;
+	esac
 	CMOCKA_MESSAGE_OUTPUT=TAP OUT=$out timeout -k 10 "$limit" "${first[@]}" "$path" "${args[@]}" >"$file" 2>&1 </dev/null &
 	trap 'kill $!' TERM
 	wait $!
