@@ -4,6 +4,3 @@
 # clang spends half of its time on the debug information of inlined BPF functions. Objects that only tests use can omit it.
 # Their instructions are the same, but the verifier's log names the line of the call. Objects with CO-RE relocations must keep the information.
 FAST_BPF_CFLAGS := -Dalways_inline=always_inline,nodebug
-
-# In the depend mode that .ci/run sets, ccache would not notice changes in the files that .incbin embeds.
-$(patsubst %.c,$(OUT)/%.o,$(shell grep -rlF --include='*.c' .incbin cmd edge gossip store)): export CCACHE_DISABLE := 1
