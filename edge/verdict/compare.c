@@ -257,13 +257,11 @@ static bool fails_every_flow(const struct verdict_port *p)
 	       !has_untried_sibling(p);
 }
 
-/* A candidate without a past does not notice that it shares a moderate loss, so it passes no flows on to the next one. */
-static bool is_comparison_stuck(const struct verdict_port *p)
+/* Siblings cannot confirm a loss that they share, so one that is beyond chance needs no confirmation. */
+static bool counts_moderate_loss(const struct verdict_port *p)
 {
-	const struct verdict_comparison *c = &p->comparison;
-
-	return c->is_yielding && p->history->asked_ms < c->end_ms && p->sibling.share_count &&
-	       has_untried_sibling(p) && p->share.loss_evidence >= SURE_LOSS_EVIDENCE;
+	return !p->sibling.count ||
+	       (p->sibling.share_count && p->share.loss_evidence >= SURE_LOSS_EVIDENCE);
 }
 
 bool verdict_is_below_past(const struct verdict_port *p)
@@ -278,8 +276,7 @@ bool verdict_is_below_past(const struct verdict_port *p)
 		return s->is_lasting && fails_every_flow(p);
 	if (s->has_brief_past && !s->is_inherited && p->sibling.is_serving && !has_example)
 		return false;
-	return s->is_lasting &&
-	       verdict_share_is_proven(s, !p->sibling.count || is_comparison_stuck(p));
+	return s->is_lasting && verdict_share_is_proven(s, counts_moderate_loss(p));
 }
 
 static bool counts_standby(const struct verdict_port *p)

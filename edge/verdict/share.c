@@ -166,12 +166,12 @@ bool verdict_share_is_own_loss(const struct verdict_share *s)
 	return s->is_loss && (!s->is_inherited || s->loss_evidence >= LOSS_EVIDENCE);
 }
 
-bool verdict_share_is_proven(const struct verdict_share *s, bool is_alone)
+bool verdict_share_is_proven(const struct verdict_share *s, bool may_be_moderate)
 {
 	return s->is_loss && s->is_witnessed &&
 	       (!s->served || s->is_inherited || s->loss_evidence >= LOSS_EVIDENCE) &&
 	       (s->served <= FAR_BELOW * s->expected * s->asked ||
-		(is_alone && s->is_clear_loss)) &&
+		(may_be_moderate && s->is_clear_loss)) &&
 	       s->evidence >= (s->is_inherited ? HEIR_EVIDENCE : PROOF_EVIDENCE);
 }
 

@@ -131,7 +131,7 @@ float verdict_history_flows_per_s(const struct verdict_history *h, uint64_t now_
 float verdict_share_evidence(const struct verdict_share *s, float expected);
 /* Does the port serve fewer flows than it did itself? The added flows of a failed sibling cannot explain that. */
 bool verdict_share_is_own_loss(const struct verdict_share *s);
-/* Is the port's own past enough to call the shortfall a fault? `is_alone`: no comparison can confirm it. */
-bool verdict_share_is_proven(const struct verdict_share *s, bool is_alone);
+/* Is the port's own past enough to call the shortfall a fault? `may_be_moderate`: a clear loss need not be a large one. */
+bool verdict_share_is_proven(const struct verdict_share *s, bool may_be_moderate);
 
 #endif

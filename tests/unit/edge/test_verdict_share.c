@@ -296,6 +296,19 @@ static void test_late_error_pages_take_no_clients_back_from_a_prompt_peer(void *
 	}
 }
 
+static void test_a_moderate_loss_at_all_backends_is_reported(void **state)
+{
+	const struct scene s = {REAL(40, 8)};
+
+	(void)state;
+	for (long seed = 0; seed < 2 * seeds(); seed++) {
+		begin(&s, "NN", seed);
+		world_set_loss(0.5);
+		if (!world_run(10, s.real, none).faults)
+			fail_msg("seed %ld: no backend has a fault", seed);
+	}
+}
+
 static void test_the_only_backend_is_reported_and_stays_in_use(void **state)
 {
 	const struct scene s = {REAL(20, 3)};
@@ -672,6 +685,7 @@ int main(void)
 		cmocka_unit_test(test_earlier_long_polls_do_not_witness_the_junk_that_follows),
 		cmocka_unit_test(test_junk_that_a_full_sibling_hands_over_is_no_fault),
 		cmocka_unit_test(test_late_error_pages_take_no_clients_back_from_a_prompt_peer),
+		cmocka_unit_test(test_a_moderate_loss_at_all_backends_is_reported),
 		cmocka_unit_test(test_the_only_backend_is_reported_and_stays_in_use),
 		cmocka_unit_test(
 			test_a_repaired_standby_takes_over_from_a_primary_that_still_fails),
