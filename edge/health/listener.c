@@ -12,7 +12,6 @@
 struct search {
 	const struct listener_query *query;
 	struct listener result;
-	unsigned found_count;
 };
 
 static void on_socket(const struct socket_entry *s, void *arg)
@@ -31,7 +30,7 @@ static void on_socket(const struct socket_entry *s, void *arg)
 		l->is_found = true;
 		l->elsewhere = (struct ip_addr){0};
 		l->queued += s->queued;
-		l->queues.waiting |= (uint64_t)(s->queued != 0) << search->found_count++ % 64;
+		l->queues.waiting |= (uint64_t)(s->queued != 0) << l->queues.socket_count++ % 64;
 		l->queues.longest = MAX(l->queues.longest, s->queued);
 		l->queues.has_idle |= !s->queued;
 		l->drops += s->drops;

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/verdict/group.h"
 
-#define LOOK_MS 250u
+/* The pauses between looks. */
+#define SUSPECT_MS 250u
+#define SHARED_MS 1500u
+#define LONE_MS 30000u /* the application may get further sockets */
+
 #define STUCK_LOOKS 12u /* a queue that is read shrinks at least once in so many */
 #define STUCK_CONNECTIONS 3u
 
@@ -9,17 +13,13 @@ void verdict_group_note(struct verdict_group *g, struct verdict_queues q, uint64
 {
 	g->suspects = g->suspects ? g->suspects & q.waiting : q.waiting;
 	if (!g->suspects || q.longest < g->longest || (!q.has_idle && !verdict_group_is_stuck(g))) {
-		*g = (struct verdict_group){0};
+		*g = (struct verdict_group){.next_ms = now_ms +
+						       (q.socket_count == 1 ? LONE_MS : SHARED_MS)};
 		return;
 	}
 	g->longest = q.longest;
 	g->looks += g->looks < STUCK_LOOKS;
-	g->next_ms = now_ms + LOOK_MS;
-}
-
-bool verdict_group_wants_look(const struct verdict_group *g, uint64_t now_ms)
-{
-	return g->suspects && now_ms >= g->next_ms;
+	g->next_ms = now_ms + (verdict_group_is_stuck(g) ? SHARED_MS : SUSPECT_MS);
 }
 
 bool verdict_group_is_stuck(const struct verdict_group *g)

@@ -17,17 +17,17 @@ struct verdict_queues {
 	uint64_t waiting; /* a bit for each socket that has a queue */
 	uint32_t longest;
 	bool has_idle;
+	uint32_t socket_count;
 };
 
 struct verdict_group {
 	uint64_t suspects; /* the sockets that have had a queue at each look; 0 = none */
 	uint32_t longest;
 	uint32_t looks;
-	uint64_t next_ms;
+	uint64_t next_ms; /* no look is needed earlier */
 };
 
 void verdict_group_note(struct verdict_group *g, struct verdict_queues q, uint64_t now_ms);
-bool verdict_group_wants_look(const struct verdict_group *g, uint64_t now_ms);
 bool verdict_group_is_stuck(const struct verdict_group *g);
 
 #endif

@@ -21,7 +21,8 @@
 #define CROWD_CLIENTS 64u    /* a port with so many new clients is public: anybody is a witness */
 #define VOTES_MAX 16	     /* so that the sizes of recent requests decide */
 #define HURRY_REQUESTS 5u
-#define EXACT_REQUESTS 4 /* in one observation, on a kernel with 100 ticks a second */
+#define EXACT_REQUESTS 4   /* in one observation, on a kernel with 100 ticks a second */
+#define FUTILE_RUN_FLOWS 2 /* all unserved between restarts show a crash loop */
 #define SESSION_SAMPLES 32
 #define FINDINGS 3u /* in a row make a fault */
 /* For a mute application, and while a sibling may name an admitted client. */
@@ -277,6 +278,15 @@ static void note_failures(struct verdict_port *p, const struct verdict_traffic *
 		p->past.abandoned_ms = now_ms;
 }
 
+static void note_restarted_flows(struct verdict_port *p, const struct verdict_traffic *t,
+				 const struct verdict_counts *c)
+{
+	if (c->served > (p->fault ? c->late : 0))
+		p->restart = (struct verdict_restart){0};
+	else if (p->restart.is_unproven && !p->fault && !t->sign[DP_SIGN_REFUSED])
+		p->restart.asked += c->asked;
+}
+
 static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
 {
 	bool had_witness = p->past.is_opener_witness;
@@ -309,6 +319,7 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 	if (p->past.is_opener_witness && f.counts.asked > 0)
 		f.witnesses = had_witness ? f.counts.asked : 1;
 	p->past.has_served_promptly |= f.counts.served > f.counts.late;
+	note_restarted_flows(p, t, &f.counts);
 	p->round.has_served |= f.counts.served || f.counts.missed;
 	if (are_flows_leaving(p, now_ms)) {
 		f.counts.asked = MAX(f.counts.asked - (f.counts.served - f.counts.late), 0);
@@ -338,8 +349,11 @@ static void end_fault_if_over(struct verdict_port *p, uint64_t now_ms)
 
 	if (is_accepted)
 		*p->history = (struct verdict_history){0};
-	if (is_accepted || (p->trial_ms && now_ms > end_ms) || (p->proof.at_ms && serves_again(p)))
+	if (is_accepted || (p->trial_ms && now_ms > end_ms) ||
+	    (p->proof.at_ms && serves_again(p))) {
 		verdict_port_clear(p);
+		p->restart.asked = 0;
+	}
 }
 
 void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
@@ -552,6 +566,19 @@ void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, 
 	}
 }
 
+/* For a fault that needs no examination. The default limit on ejections does not apply to it. */
+static void convict_at_once(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms)
+{
+	verdict_port_convict(p, found, now_ms);
+	p->silence.found = found.fault;
+}
+
+bool verdict_port_wants_queues(const struct verdict_port *p, uint64_t now_ms)
+{
+	return p->l4_proto == IPPROTO_TCP && p->past.visibility == VERDICT_VISIBLE &&
+	       (p->share.is_pending || p->group.suspects) && now_ms >= p->group.next_ms;
+}
+
 void verdict_port_note_queues(struct verdict_port *p, struct verdict_queues q, uint64_t now_ms)
 {
 	verdict_group_note(&p->group, q, now_ms);
@@ -559,30 +586,19 @@ void verdict_port_note_queues(struct verdict_port *p, struct verdict_queues q, u
 		return;
 	/* The queue shows when this fault ends, so a partial loss needs no further trials. */
 	verdict_port_clear(p);
-	verdict_port_convict(p, (struct verdict_finding){.fault = FAULT_STALLED}, now_ms);
-}
-
-/* Have clients waited for the application since its previous restart, and all in vain? */
-static bool was_run_futile(const struct verdict_port *p, uint64_t now_ms)
-{
-	uint64_t since_ms = p->silence.since_ms, end_ms = p->fault ? p->fault_ms : now_ms;
-
-	if (!since_ms || p->past.replied_ms >= p->past.restart_ms ||
-	    !(p->past.has_served_promptly || p->sibling.has_served))
-		return false;
-	return p->l4_proto == IPPROTO_TCP ? p->past.accepted_ms >= since_ms
-					  : end_ms >= since_ms + SUSPECT_MS / 2;
+	convict_at_once(p, (struct verdict_finding){.fault = FAULT_STALLED}, now_ms);
 }
 
 void verdict_port_restart(struct verdict_port *p, uint64_t now_ms)
 {
 	const struct verdict_finding mute = {.fault = FAULT_MUTE, .needs_clients = true};
+	bool is_two_way = p->past.has_served_promptly || p->sibling.has_served;
 
-	if (was_run_futile(p, now_ms))
-		verdict_port_convict(p, mute, now_ms);
+	if (is_two_way && p->restart.asked >= FUTILE_RUN_FLOWS)
+		convict_at_once(p, mute, now_ms);
 	else
 		verdict_port_clear(p);
-	p->past.restart_ms = now_ms;
+	p->restart.is_unproven = true;
 }
 
 /* Does this finding make or change the fault? Counters of a whole namespace can mislead one examination. */

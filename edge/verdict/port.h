@@ -70,7 +70,6 @@ struct verdict_port {
 		uint64_t accepted_ms;	 /* a new flow has got its first answer */
 		uint64_t unaccepted_ms;	 /* many new flows of an examination have got none */
 		uint64_t replied_ms;	 /* the application has answered, and not only its kernel */
-		uint64_t restart_ms;	 /* see verdict_port_restart() */
 		uint64_t longest_silence_ms; /* that a reply has ended without a fault */
 		uint64_t stop_ms;
 		enum fault stop;    /* of the latest finding that had one */
@@ -108,6 +107,10 @@ struct verdict_port {
 	} sibling;
 	struct verdict_share share;
 	struct verdict_group group;
+	struct verdict_restart {
+		bool is_unproven; /* the application has restarted, and has served no flow since */
+		float asked;	  /* the flows that it has got meanwhile */
+	} restart;
 	struct verdict_comparison {
 		uint64_t began_ms, end_ms, next_ms;
 		uint64_t shortfall_ms; /* when there last was one */
@@ -182,6 +185,7 @@ void verdict_port_exam_begin(struct verdict_port *p, uint64_t now_ms);
 void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms);
 /* Sets the fault without further examinations. */
 void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms);
+bool verdict_port_wants_queues(const struct verdict_port *p, uint64_t now_ms);
 /* Records a look at the accept queues, and sets the fault if one of them is stuck. */
 void verdict_port_note_queues(struct verdict_port *p, struct verdict_queues q, uint64_t now_ms);
 /* Ends the silence and the fault. */

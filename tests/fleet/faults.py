@@ -65,6 +65,7 @@ class Fault:
     changes_source: bool = False  # It rewrites replies.
     ports: tuple = (PORT,)  # Clients use all of them, and the fault affects the first.
     declared_ports: tuple = ()
+    listeners: int = 1  # on each port
     has_own_address: bool = False
     has_container_id: bool = False  # Its control group has the name that Docker gives.
     request_bytes: int = 32
@@ -121,7 +122,9 @@ app_fault("mute", mode("mute"), needs="app!=one-way")
 app_fault("lossy", mode("lossy"), needs="app!=one-way")
 app_fault("full", mode("full"), needs="protocol=tcp")
 app_fault("crash-loop", crash_loop(), needs="app!=one-way")
-app_fault("stuck-listener", mode("uneven"), needs="protocol=tcp")
+# A worker sees no queues in a pod. There, this is a partial loss like app-lossy.
+SEEN_TCP = "protocol=tcp place!=kubernetes"
+app_fault("stuck-listener", mode("uneven"), listeners=2, needs=SEEN_TCP)
 app_fault("hangs-up", mode("hangs up"), needs="protocol=tcp")
 app_fault(
     "on-loopback",

@@ -17,7 +17,8 @@ PROMISE_S = 10
 # A silent fault shows only in lost flows. If clients are rare, the promised time ends
 # NOTICE_S after this many losses for each victim.
 EVIDENCE_FLOWS, NOTICE_S = 4, 5
-# More are needed if the victim serves some flows, or if each could be a long poll.
+# More are needed if the victim serves some flows, if it must crash twice, or if each
+# could be a long poll.
 WEAK_EVIDENCE_FLOWS = 10
 # Only clients can show that a silent fault has ended. Each retest costs one flow, and
 # this share of the flows while that one waits. A correct product exceeds the resulting
@@ -140,9 +141,7 @@ class Oracle:
         if self.has("udp_suspect=stay protocol=udp") and case.fault.group:
             return case.began + PROMISE_S + (30 if self.has("reset_after=30s") else 3)
         losses = sorted(r.sent for r in lost(case.results(case.calm_until)))
-        is_weak = self.has("fault=app-lossy|app-stuck-listener") or self.has(
-            "app=polls"
-        )
+        is_weak = self.has("fault=app-lossy|app-crash-loop") or self.has("app=polls")
         each = WEAK_EVIDENCE_FLOWS if is_weak else EVIDENCE_FLOWS
         needed = max(1, len(self.broken)) * (1 if self.is_certain else each)
         if not losses:

@@ -177,14 +177,14 @@ class Backend:
         usual = "{addr}" if fault.has_own_address else "{any}"
         address = address or ("{loopback}" if has("place=proxy") else usual)
         flags = "g" * has("app=greeting") + "p" * has("proxy-protocol=yes")
+        flags += "r" * (fault.listeners > 1)
+        ports = (ports or fault.ports) * fault.listeners
         command = [f"{OUT}/lab/fleetapp", name or self.name, address, flags]
         if has("watch=unit|cgroup"):
             pathlib.Path(self.words["cgroup"]).mkdir(parents=True, exist_ok=True)
             command[:0] = "sh", "-ec", 'echo $$ >{cgroup}/cgroup.procs; exec "$@"', "sh"
         receipts = self.service.lab.receipts.writer
-        self.process = self.spawn(
-            "{space}", *command, *(ports or fault.ports), stderr=receipts
-        )
+        self.process = self.spawn("{space}", *command, *ports, stderr=receipts)
         os.setpriority(os.PRIO_PROCESS, self.process.pid, -10)
         self.words["pid"] = self.process.pid
         self.words["pidfile"].write_text(f"{self.process.pid}\n")

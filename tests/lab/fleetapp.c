@@ -7,7 +7,7 @@
  *   poll   a reply after POLL_S
  *   log    no reply; the line goes to stderr
  *   GET    a health check
- * Other requests are ignored. The flag g greets each connection, and p expects a PROXY header.
+ * Other requests are ignored. The flag g greets each connection, p expects a PROXY header, and r lets listeners share a port.
  * Each byte on stdin sets a mode, and is confirmed on stdout. The program ends with its stdin.
  */
 #include <netdb.h>
@@ -35,7 +35,7 @@ enum mode {
 	FULL = 'f',   /* accepts no connection */
 	SICK = 's',   /* fails only its health check */
 	QUIT = 'q',   /* closes its listeners, and keeps its connections */
-	UNEVEN = 'u', /* a second listener shares the first port, and accepts no connection */
+	UNEVEN = 'u', /* its first listener accepts no connection */
 };
 
 enum kind { CLOSED, LISTENER, DATAGRAMS, AWAITS_HEADER, CONNECTION };
@@ -97,7 +97,7 @@ static void end(int fd)
 	close(fd);
 }
 
-static int open_port(const char *port)
+static void listen_on(const char *port)
 {
 	bool is_tcp = port[0] == 't';
 	struct addrinfo *at, hints = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_DGRAM};
@@ -107,34 +107,23 @@ static int open_port(const char *port)
 		die(address);
 	fd = socket(at->ai_family, (is_tcp ? SOCK_STREAM : SOCK_DGRAM) | SOCK_NONBLOCK, 0);
 	if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) ||
-	    (mode == UNEVEN && setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on))) ||
+	    (strchr(flags, 'r') && setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on))) ||
 	    bind(fd, at->ai_addr, at->ai_addrlen) || (is_tcp && listen(fd, 511)))
 		die(port);
 	freeaddrinfo(at);
-	return fd;
-}
-
-static void listen_on(const char *port)
-{
-	int fd = open_port(port);
-
-	watch(fd, port[0] == 't' ? LISTENER : DATAGRAMS);
+	watch(fd, is_tcp ? LISTENER : DATAGRAMS);
 	listeners[listener_count++] = fd;
 }
 
 static void set_mode(void)
 {
-	static int stuck_fd = -1;
-
-	if (stuck_fd >= 0)
-		close(stuck_fd);
-	while ((mode == QUIT || mode == UNEVEN) && listener_count)
+	while (mode == QUIT && listener_count)
 		end(listeners[--listener_count]);
 	while (mode != QUIT && ports[listener_count])
 		listen_on(ports[listener_count]);
-	stuck_fd = mode == UNEVEN ? open_port(ports[0]) : -1;
 	for (int i = 0; i < listener_count; i++) {
-		struct epoll_event event = {.events = mode == FULL ? 0 : EPOLLIN,
+		bool is_stuck = mode == FULL || (mode == UNEVEN && !i);
+		struct epoll_event event = {.events = is_stuck ? 0 : EPOLLIN,
 					    .data.fd = listeners[i]};
 
 		epoll_ctl(epoll_fd, EPOLL_CTL_MOD, listeners[i], &event);

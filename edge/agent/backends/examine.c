@@ -16,7 +16,8 @@
 #include "edge/base/log.h"
 #include "edge/os/interface_of.h"
 
-#define EXAM_COST_MS 20u /* with many examinations, each lasts so long times their number */
+#define EXAM_COST_MS 20u	/* with many examinations, each lasts so long times their number */
+#define RESERVED_INSPECTIONS 1u /* of each tick, for ports that are under suspicion */
 /* The kernel drops a half-open socket after 1 s if it cannot send the SYN-ACK, so a later look proves nothing. */
 #define LOOK_MS 500u
 #define REFUSAL_PAUSE_MS 60u /* after a harmless refusal, so that clients cause few inspections */
@@ -340,8 +341,8 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	if (!r->past.answered_ms && facts.is_guest && facts.udp_received &&
 	    (ip_is_zero(&r->past.known[0]) || (r->round.sign[DP_SIGN_REQUEST] && !facts.filtered)))
 		verdict_port_admits(r, &r->silence.asker);
-	/* The counts of a socket that has come or gone meanwhile mean nothing. */
-	if (facts.socket == x->socket || !found.fault)
+	/* The counts of a socket that has come or gone meanwhile mean nothing. Only one that has come can end a fault. */
+	if (facts.socket == x->socket || (!found.fault && x->socket != VERDICT_SOCKET_FOUND))
 		verdict_port_exam_end(r, found, now_ms);
 	exam_stop(o, p, facts.has_arrived || facts.route || has_passed(p));
 }
@@ -378,14 +379,6 @@ static void exam_step(struct own_backend *o, struct own_port *p, uint64_t now_ms
 	}
 }
 
-static void look_at_queues(struct own_backend *o, struct own_port *p, uint64_t now_ms)
-{
-	struct listener l;
-
-	(void)inspect(o, p, &l); /* an unseen socket has no queue */
-	verdict_port_note_queues(&p->record, l.queues, now_ms);
-}
-
 void agent_exam_tick(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 {
 	struct backends_state *b = o->agent->backends;
@@ -404,9 +397,11 @@ void agent_exam_tick(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 		b->inspections_left--;
 		exam_begin(o, p, now_ms);
 	}
-	if (b->inspections_left && verdict_group_wants_look(&p->record.group, now_ms)) {
+	if (b->inspections_left > (p->record.group.suspects ? 0 : RESERVED_INSPECTIONS) &&
+	    verdict_port_wants_queues(&p->record, now_ms)) {
 		b->inspections_left--;
-		look_at_queues(o, p, now_ms);
+		(void)inspect(o, p, &l); /* an unseen socket has no queue */
+		verdict_port_note_queues(&p->record, l.queues, now_ms);
 	}
 }
 
@@ -442,9 +437,6 @@ void agent_exam_idle(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	struct verdict_exam facts = {.is_answer_due = is_answer_due(p)};
 	struct listener l;
 
-	if (r->l4_proto == IPPROTO_TCP && r->share.is_pending &&
-	    r->past.visibility == VERDICT_VISIBLE && !r->group.suspects)
-		look_at_queues(o, p, now_ms);
 	p->was_closed = false;
 	if (p->is_checked || p->exam || r->fault || r->past.visibility == VERDICT_HIDDEN ||
 	    verdict_port_is_serving(r, now_ms))

@@ -227,9 +227,12 @@ void agent_health_update(struct own_backend *o, uint64_t detected_ns)
 
 	/* What the check and the traffic showed concerned the backend as it was before. */
 	if (absence != o->absence || o->model.container.health != o->engine_health) {
+		if (o->absence && !absence)
+			agent_ports_restart(o);
+		else
+			agent_ports_clear(o);
 		o->absence = absence;
 		o->engine_health = o->model.container.health;
-		agent_ports_restart(o);
 		recheck(o);
 	}
 	update(o, detected_ns, false);

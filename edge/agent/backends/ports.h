@@ -66,7 +66,7 @@ int agent_path_udp_request(const struct own_backend *o, const struct own_port *p
 void agent_exam_tick(struct own_backend *o, struct own_port *p, uint64_t now_ms);
 /* A firewall can also fail a check, so the check's port is examined if it has a socket. */
 void agent_exam_check_failed(struct own_backend *o);
-/* Finds a socket that has closed while the port had no client, or that may be stuck while others serve. */
+/* Finds a socket that has closed while the port had no client. */
 void agent_exam_idle(struct own_backend *o, struct own_port *p, uint64_t now_ms);
 void agent_exam_refusal(struct own_backend *o, struct own_port *p, const struct ip_addr *client);
 

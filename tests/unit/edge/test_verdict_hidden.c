@@ -11,7 +11,7 @@ static void run(const struct scene *s, unsigned duration_ms, bool has_requests)
 /* ---- crash loops */
 
 static const struct scene listening[] = {
-	{.traits = ACCEPTS | ANSWERS_PROBES, .exam = {FOUND}},
+	{.traits = ACCEPTS | ANSWERS_PROBES | CHATTER, .exam = {FOUND}},
 	{.traits = UDP, .exam = {ARRIVES}},
 };
 
@@ -74,7 +74,7 @@ static void test_a_stuck_listener_is_a_fault_until_its_queue_shrinks(void **stat
 	begin(0);
 	for (uint32_t i = 1; i <= 12; i++) {
 		assert_int_equal(port.fault, FAULT_NONE);
-		serve_and_look((struct verdict_queues){2 | i % 2, i, true});
+		serve_and_look((struct verdict_queues){2 | i % 2, i, true, 4});
 	}
 	serve(0);
 	run(listening, 5000, false);
@@ -91,10 +91,10 @@ static void test_busy_listeners_are_not_stuck(void **state)
 		begin(0);
 		for (uint32_t i = 0; i < 100; i++) {
 			const struct verdict_queues kinds[] = {
-				{3, 9 + i, false},	/* all are overloaded */
-				{1u << i % 3, 9, true}, /* they take turns */
-				{1, 9 + i % 8, true},	/* one reads in batches */
-				{1, 2, true},		/* its queue stays short */
+				{3, 9 + i, false, 4},	   /* all are overloaded */
+				{1u << i % 3, 9, true, 4}, /* they take turns */
+				{1, 9 + i % 8, true, 4},   /* one reads in batches */
+				{1, 2, true, 4},	   /* its queue stays short */
 			};
 
 			serve_and_look(kinds[kind]);
