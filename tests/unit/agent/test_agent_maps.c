@@ -621,7 +621,7 @@ static void test_relays_when_regions_differ_in_size_then_each_is_tried_at_once(v
 	enum { PEERS = 100, SMALL_REGIONS = 3 };
 	struct gossip_addr addr = {0};
 	struct probed *p = NULL;
-	uint32_t idx[PEERS];
+	const struct probed *relay[AGENT_RELAYS_MAX];
 
 	node_start(*state, true);
 	for (uint32_t i = 1; i <= PEERS; i++) {
@@ -632,10 +632,11 @@ static void test_relays_when_regions_differ_in_size_then_each_is_tried_at_once(v
 		snprintf(p->region, sizeof(p->region), "far%u", i <= SMALL_REGIONS ? i : i % 2 + 8);
 	}
 	for (int round = 0; round < 20; round++) {
-		size_t count = agent_bypass_candidates(current->agent, p, idx), small = 0;
+		size_t count = agent_bypass_candidates(current->agent, p, RELAY_FOR_TRAFFIC, relay);
+		size_t small = 0;
 
 		for (size_t i = 0; i < count; i++)
-			small += idx[i] <= SMALL_REGIONS;
+			small += relay[i]->node_idx <= SMALL_REGIONS;
 		assert_int_equal(small, SMALL_REGIONS);
 		assert_int_equal(count, SMALL_REGIONS + 2);
 	}
