@@ -120,6 +120,18 @@ static __always_inline struct dp_flow_rev *dp_embed_back(struct dp_work *w, __u3
 	return r && dp_slot_is(dp_local_get(r->slot), r->use_count) ? r : 0;
 }
 
+/* NAT gives a pod's error the node's address, which may be shared. Only the quoted port then shows whether it was rewritten. */
+static __always_inline int dp_error_has_vip(const struct __sk_buff *skb, const struct dp_work *w,
+					    __u32 slot)
+{
+	struct dp_local *l = dp_local_get(slot);
+	struct dp_vip *vip = l && l->is_node_port ? dp_vip_find(w->pkt.src) : 0;
+
+	if (vip)
+		return dp_svc_on_port(vip, w->embed.l4_proto, w->embed.dport_be) != 0;
+	return dp_leaves_from_vip(skb, &w->pkt);
+}
+
 /* Rewrites an error so that it comes from the VIP of dp_work.back. */
 static __always_inline enum dp_step dp_icmp_to_vip(struct __sk_buff *skb, struct dp_work *w)
 {
@@ -143,7 +155,7 @@ __noinline enum dp_step dp_icmp_worker_out(struct __sk_buff *skb)
 	if (!r)
 		r = dp_embed_back(w, 1);
 	/* In a VIP's name it has been here before, or is this machine's as an edge. */
-	if (!r || (r->state & DP_FLOW_DIRECT) || dp_leaves_from_vip(skb, &w->pkt))
+	if (!r || (r->state & DP_FLOW_DIRECT) || dp_error_has_vip(skb, w, r->slot))
 		return DP_IS_PASS;
 	dp_back_set(w, r);
 	dp_signal_icmp(skb, w);

@@ -424,5 +424,6 @@ NOT_ALLOWED = (
 for verb in "drop", "reject":
     rule = nft(APP, "input", f"{NOT_ALLOWED} {verb}")
     # A pod that ignores the datagrams that its siblings answer looks like a hung one.
-    rule = on_all_backends(rule, "place=kubernetes protocol=udp check!=request")
+    if verb == "drop":
+        rule = on_all_backends(rule, "place=kubernetes protocol=udp check!=request")
     calm(f"allow-list-{verb}", STRANGERS, rule, needs="origin=home app!=one-way")

@@ -6,6 +6,7 @@
 faults=(
 	app-killed
 	'app-killed,protocol=udp,app=one-way'
+	'app-killed,protocol=udp,app=one-way,vip=shared,scope=region'
 	'app-mute,protocol=udp,rate=busy'
 	'bridge-drop,check=tcp'
 	route-blackhole
