@@ -1,45 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Verdicts and routes together: clients leave a failing backend in every layout, and junk fails no backend.
- * SEEDS=n runs more seeds, and STORY=1 prints each verdict. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
-#include "tests/unit/edge/failover_world.h"
-
-#define COUNT(array) (sizeof(array) / sizeof(*(array)))
-#define BYTES 60
-#define CROWD 9999
-#define CLIENTS(rate, count) .per_s = (rate), .first_client = 1, .clients = (count)
-#define STRANGERS(rate, count) .per_s = (rate), .first_client = CROWD + 1, .clients = (count)
-#define JUNK .bytes = BYTES, .is_ignored = true
-#define REAL(rate, count) .real = {CLIENTS(rate, count), .bytes = BYTES}
-
-static const struct stream none;
-
-struct scene {
-	const char *name;
-	struct stream real, other;
-	double loss;
-	bool is_pinned, is_fresh, has_chatter;
-	bool is_replaced; /* the real clients stop when the others begin */
-};
-
-static long seeds(void)
-{
-	const char *text = getenv("SEEDS");
-
-	return text ? strtol(text, NULL, 10) : 4;
-}
-
-static void begin(const struct scene *s, const char *layout, long seed)
-{
-	world_begin(layout, s->is_pinned, seed);
-	world.has_chatter = s->has_chatter;
-	(void)world_run(s->is_fresh ? 0 : 15, s->real, none);
-}
+/* Verdicts and routes together: clients leave a failing backend in every layout. */
+#include "tests/unit/edge/failover_scene.h"
 
 static void play_fault(const struct scene *s, const char *layout, long seed)
 {
@@ -111,87 +72,6 @@ static void test_clients_leave_a_backend_that_has_no_past(void **state)
 			play_fault(&rows[i].scene, rows[i].layout, seed);
 }
 
-static void play_calm(const struct scene *s, const char *layout, long seed)
-{
-	struct stream real = s->is_replaced ? none : s->real;
-	struct counts early, late;
-
-	begin(s, layout, seed);
-	early = world_run(20, real, s->other);
-	late = world_run(35, real, s->other);
-	if (early.faults || late.faults || 4 * early.to_spares > early.flows || late.to_spares)
-		fail_msg("%s in %s, seed %ld: %u faults; %u and then %u flows went to spare "
-			 "backends",
-			 s->name, layout, seed, early.faults + late.faults, early.to_spares,
-			 late.to_spares);
-}
-
-/* A path that loses large packets has this effect until the edges avoid it. */
-static void test_a_short_lull_in_which_only_long_polls_arrive_is_no_fault(void **state)
-{
-	static const struct scene s = {
-		"lull", REAL(24, 5), .other = {CLIENTS(12, 5), .bytes = BYTES, .delay_ms = 15000}};
-
-	(void)state;
-	for (long seed = 0; seed < seeds(); seed++) {
-		begin(&s, "Nn", seed);
-		(void)world_run(30, s.real, s.other);
-		world.has_narrow_path = true;
-		assert_int_equal(world_run(5, s.real, s.other).faults, 0);
-		world.has_narrow_path = false;
-		assert_int_equal(world_run(5, s.real, s.other).faults, 0);
-	}
-}
-
-static void test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly(void **state)
-{
-	static const char *const layouts[] = {"n", "nn", "ns", "nnf"};
-	static const struct scene scenes[] = {
-		{"the only client adds junk", REAL(20, 1), {CLIENTS(80, 1), JUNK}},
-		{"one of the clients adds junk", REAL(10, 5), {CLIENTS(100, 1), JUNK}},
-		{"one pinned client adds junk",
-		 REAL(10, 20),
-		 {CLIENTS(100, 1), JUNK},
-		 .is_pinned = true},
-		{"a flood beside one pinned client",
-		 REAL(20, 1),
-		 {STRANGERS(200, 150), JUNK},
-		 .is_pinned = true},
-		{"a forged flood", REAL(20, CROWD), {STRANGERS(400, CROWD), JUNK}},
-		{"only strangers", REAL(10, 3), {STRANGERS(20, 20), JUNK}, .is_replaced = true},
-		{"long polls begin",
-		 REAL(20, 3),
-		 {CLIENTS(20, 3), .bytes = BYTES, .delay_ms = 15000}},
-		{"replies slow down",
-		 REAL(20, 3),
-		 {CLIENTS(20, 3), .bytes = BYTES, .delay_ms = 1500},
-		 .is_replaced = true},
-		{"only long polls", .other = {CLIENTS(20, 3), .bytes = BYTES, .delay_ms = 15000}},
-		{"one-way", .other = {CLIENTS(20, 3), JUNK}},
-	};
-
-	(void)state;
-	for (size_t i = 0; i < COUNT(scenes) * COUNT(layouts); i++)
-		for (long seed = 0; seed < seeds(); seed++)
-			play_calm(&scenes[i / COUNT(layouts)], layouts[i % COUNT(layouts)], seed);
-}
-
-static void test_a_maintenance_page_does_not_replace_a_primary_that_serves_its_clients(void **state)
-{
-	static const struct scene scenes[] = {
-		{"strangers add junk", REAL(20, 8), {STRANGERS(80, 8), JUNK}},
-		{"the clients add junk", REAL(20, 8), {CLIENTS(80, 8), JUNK}},
-		{"long polls begin",
-		 REAL(20, 8),
-		 {CLIENTS(60, 8), .bytes = BYTES, .delay_ms = 15000}},
-	};
-
-	(void)state;
-	for (size_t i = 0; i < 2 * COUNT(scenes); i++)
-		for (long seed = 0; seed < seeds(); seed++)
-			play_calm(&scenes[i / 2], i % 2 ? "nm" : "nnm", seed);
-}
-
 static void test_a_backend_that_loses_half_of_its_flows_is_found_and_stays_out(void **state)
 {
 	static const char *const layouts[] = {"Nn", "Ns", "Nnnf"};
@@ -223,62 +103,6 @@ static void test_a_busy_region_that_loses_a_quarter_is_mostly_found_in_10_s(void
 		found += world_run(10, s.real, none).ejections != 0;
 	}
 	assert_in_range(found, 3 * seeds(), 4 * seeds());
-}
-
-static void test_a_primary_whose_replies_take_3_s_keeps_its_clients(void **state)
-{
-	const struct scene s = {REAL(10, 8), {CLIENTS(10, 8), .bytes = BYTES, .delay_ms = 3000}};
-	struct counts c;
-
-	(void)state;
-	for (long seed = 0; seed < seeds(); seed++) {
-		begin(&s, "ns", seed);
-		c = world_run(80, none, s.other);
-		assert_in_range(c.to_spares, 0, c.flows / 10);
-	}
-}
-
-static void test_earlier_long_polls_do_not_witness_the_junk_that_follows(void **state)
-{
-	const struct stream real = {CLIENTS(6, 8), .bytes = BYTES},
-			    polls = {CLIENTS(3, 8), .bytes = BYTES, .delay_ms = 15000},
-			    junk = {STRANGERS(20, 8), JUNK};
-
-	(void)state;
-	for (long seed = 0; seed < 16 * seeds(); seed++) {
-		world_begin("n", false, seed);
-		(void)world_run(8, real, polls);
-		(void)world_run((unsigned)seed % 2, none, polls);
-		if (world_run(5, none, junk).faults)
-			fail_msg("seed %ld: the backend has a fault", seed);
-	}
-}
-
-static void test_junk_that_has_ended_is_not_compared_with_the_clients_that_follow(void **state)
-{
-	const struct scene s = {REAL(2, 1), {STRANGERS(20, 8), JUNK}, .is_pinned = true};
-
-	(void)state;
-	for (long seed = 0; seed < 8 * seeds(); seed++) {
-		begin(&s, "nnsf", seed);
-		(void)world_run(5 + (unsigned)seed % 16, none, s.other);
-		if (world_run(10, s.real, none).faults)
-			fail_msg("seed %ld: a backend has a fault", seed);
-	}
-}
-
-static void test_junk_that_a_full_sibling_hands_over_is_no_fault(void **state)
-{
-	const struct scene s = {REAL(12, 1), {STRANGERS(200, 150), JUNK}, .has_chatter = true};
-
-	(void)state;
-	for (long seed = 0; seed < 4 * seeds(); seed++) {
-		begin(&s, "nnn", seed);
-		world.app[0].is_full = true;
-		assert_int_equal(world_run(1, s.real, s.other).faults, 0);
-		if (world_run(15, none, s.other).faults)
-			fail_msg("seed %ld: a backend has a fault", seed);
-	}
 }
 
 static void test_late_error_pages_take_no_clients_back_from_a_prompt_peer(void **state)
@@ -354,26 +178,6 @@ static void test_replies_to_earlier_long_polls_hide_no_partial_loss(void **state
 	}
 }
 
-/* The UDP sessions of a failed backend arrive as new flows, and its heir cannot answer them. */
-static void test_the_sessions_of_a_failed_backend_do_not_fail_its_heir(void **state)
-{
-	static const char *const layouts[] = {"Nsf", "Nnf"};
-	const struct stream real = {CLIENTS(20, 8), .bytes = BYTES},
-			    moved = {CLIENTS(100, 8), JUNK};
-
-	(void)state;
-	for (long i = 0; i < 2 * seeds(); i++) {
-		world_begin(layouts[i % 2], false, i);
-		world.has_sessions = true;
-		(void)world_run(20, real, none);
-		world_set_loss(1);
-		for (int second = 1; !world_run(1, real, none).ejections; second++)
-			assert_true(second < 10);
-		if (world_run(5, real, moved).faults)
-			fail_msg("%s, seed %ld: the heir has a fault", layouts[i % 2], i);
-	}
-}
-
 static void test_the_heir_of_a_vanished_backend_has_a_fault_only_if_it_hangs(void **state)
 {
 	static const char *const layouts[] = {"nS", "nSf", "ns", "nsf"};
@@ -442,98 +246,6 @@ static void test_clients_with_long_polls_leave_a_lossy_heir(void **state)
 		c = world_run(10, s.real, s.other);
 		if (10 * c.lost > c.asked)
 			fail_msg("seed %ld: %u of %u flows are lost", seed, c.lost, c.asked);
-	}
-}
-
-static void test_chance_and_yielded_flows_rarely_make_added_flows_look_like_a_loss(void **state)
-{
-	static const struct {
-		const char *layout;
-		struct stream other;
-		unsigned faults_max; /* of 100 runs */
-	} rows[] = {
-		{"nm", {CLIENTS(6, 8), JUNK}, 10},
-		{"nm", {CLIENTS(3, 8), .bytes = BYTES, .delay_ms = 15000}, 2},
-		{"nf", {CLIENTS(3, 8), .bytes = BYTES, .delay_ms = 15000}, 1},
-	};
-	const struct stream real = {CLIENTS(6, 8), .bytes = BYTES};
-
-	(void)state;
-	for (size_t i = 0; i < COUNT(rows); i++) {
-		unsigned faults = 0;
-
-		for (long seed = 0; seed < 100; seed++) {
-			world_begin(rows[i].layout, false, seed);
-			(void)world_run(8, real, none);
-			faults += world_run(20, real, rows[i].other).faults;
-		}
-		assert_in_range(faults, 0, rows[i].faults_max);
-	}
-}
-
-static void test_junk_of_the_usual_clients_rarely_leaves_them_on_a_maintenance_page(void **state)
-{
-	const struct scene s = {REAL(6, 8), {CLIENTS(6, 8), JUNK}};
-	unsigned faults = 0, lasting = 0;
-
-	(void)state;
-	for (long i = 0; i < 80; i++) {
-		struct counts c;
-
-		begin(&s, i % 2 ? "nm" : "nnm", i / 2);
-		if (!world_run(20, s.real, s.other).faults)
-			continue;
-		faults++;
-		(void)world_run(50, s.real, s.other);
-		c = world_run(20, s.real, s.other);
-		lasting += 2 * c.to_spares > c.flows;
-	}
-	assert_in_range(faults, 0, 6);
-	assert_in_range(lasting, 0, 1);
-}
-
-static void test_clients_soon_return_from_a_maintenance_page_although_junk_goes_on(void **state)
-{
-	const struct scene s = {REAL(6, 8), {STRANGERS(20, 20), JUNK}};
-	const long runs = 5 * seeds();
-	long seconds = 0;
-
-	(void)state;
-	for (long seed = 0; seed < runs; seed++) {
-		begin(&s, "nm", seed);
-		/* The primary cannot tell this from a hang that only new clients meet. */
-		(void)world_run(20, none, s.other);
-		for (int i = 0; i < 300 && world.app->verdict.fault; i++, seconds++)
-			(void)world_run(1, s.real, s.other);
-		assert_int_equal(world_run(30, s.real, s.other).faults, 0);
-	}
-	assert_in_range(seconds / runs, 0, 45);
-}
-
-static void test_clients_that_return_amid_junk_fail_no_backend(void **state)
-{
-	const struct scene s = {REAL(20, 8), {STRANGERS(20, 8), JUNK}};
-
-	(void)state;
-	for (long seed = 0; seed < 4 * seeds(); seed++) {
-		begin(&s, "nf", seed);
-		(void)world_run(20, none, s.other);
-		if (world_run(8, s.real, s.other).faults)
-			fail_msg("seed %ld: a backend has a fault", seed);
-	}
-}
-
-static void test_junk_that_outnumbers_the_clients_keeps_no_primary_out(void **state)
-{
-	const struct scene s = {REAL(2, 8), {STRANGERS(20, 8), JUNK}};
-
-	(void)state;
-	for (long seed = 0; seed < 2 * seeds(); seed++) {
-		begin(&s, seed % 2 ? "nm" : "nnm", seed);
-		(void)world_run(20, none, s.other);
-		(void)world_run(50, s.real, s.other);
-		if (world.app[0].verdict.fault || world.app[1].verdict.fault)
-			fail_msg("seed %ld: a primary has not returned", seed);
 	}
 }
 
@@ -607,17 +319,6 @@ static void test_junk_does_not_prolong_the_trial_of_a_mute_backend(void **state)
 	play_fault(&s, "NSf", 19);
 }
 
-static void test_slow_replies_are_not_taken_for_earlier_long_polls(void **state)
-{
-	const struct scene s = {REAL(20, 3), {CLIENTS(20, 3), .bytes = BYTES, .delay_ms = 1500}};
-
-	(void)state;
-	for (long seed = 0; seed < 4 * seeds(); seed++) {
-		begin(&s, "nnf", seed);
-		assert_int_equal(world_run(15, none, s.other).faults, 0);
-	}
-}
-
 static void test_a_mute_backend_yields_no_rare_flow_that_the_proof_needs(void **state)
 {
 	const struct scene s = {REAL(1, 8)};
@@ -629,22 +330,6 @@ static void test_a_mute_backend_yields_no_rare_flow_that_the_proof_needs(void **
 		for (unsigned lost = 0; lost < 3; lost += world.counts.lost)
 			assert_int_equal(world_run(1, s.real, none).to_spares, 0);
 	}
-}
-
-static void test_pinned_long_polls_fail_no_backend_whose_clients_have_left(void **state)
-{
-	struct verdict_history h = {.asked_ms = 1};
-	struct verdict_port p = {.is_pinned = true,
-				 .history = &h,
-				 .share = {VERDICT_SHARE_FELL, .asked = 50, .expected = 0.2f,
-					   .evidence = 11, .is_lasting = true, .is_loss = true,
-					   .has_more_flows = true, .has_fallen = true}};
-
-	(void)state;
-	p.sibling.share_max = p.sibling.share_sum = 0.5f;
-	assert_false(verdict_is_below_siblings(&p));
-	p.sibling.share_max = p.sibling.share_sum = 0.9f;
-	assert_true(verdict_is_below_siblings(&p));
 }
 
 static void test_early_long_polls_end_no_fault_of_a_port_that_never_served(void **state)
@@ -663,48 +348,28 @@ static void test_early_long_polls_end_no_fault_of_a_port_that_never_served(void 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(test_pinned_long_polls_fail_no_backend_whose_clients_have_left),
-		cmocka_unit_test(test_early_long_polls_end_no_fault_of_a_port_that_never_served),
 		cmocka_unit_test(test_clients_leave_failing_backends_within_10_s_in_every_layout),
 		cmocka_unit_test(test_clients_leave_a_backend_that_has_no_past),
-		cmocka_unit_test(test_a_short_lull_in_which_only_long_polls_arrive_is_no_fault),
-		cmocka_unit_test(test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly),
-		cmocka_unit_test(test_replies_to_earlier_long_polls_end_no_fault),
-		cmocka_unit_test(test_replies_to_earlier_long_polls_hide_no_partial_loss),
-		cmocka_unit_test(test_the_sessions_of_a_failed_backend_do_not_fail_its_heir),
-		cmocka_unit_test(test_the_heir_of_a_vanished_backend_has_a_fault_only_if_it_hangs),
-		cmocka_unit_test(test_a_standby_that_still_hangs_delays_no_second_failover),
-		cmocka_unit_test(
-			test_junk_that_has_ended_is_not_compared_with_the_clients_that_follow),
-		cmocka_unit_test(
-			test_a_maintenance_page_does_not_replace_a_primary_that_serves_its_clients),
 		cmocka_unit_test(
 			test_a_backend_that_loses_half_of_its_flows_is_found_and_stays_out),
 		cmocka_unit_test(test_a_busy_region_that_loses_a_quarter_is_mostly_found_in_10_s),
-		cmocka_unit_test(test_a_primary_whose_replies_take_3_s_keeps_its_clients),
-		cmocka_unit_test(test_earlier_long_polls_do_not_witness_the_junk_that_follows),
-		cmocka_unit_test(test_junk_that_a_full_sibling_hands_over_is_no_fault),
 		cmocka_unit_test(test_late_error_pages_take_no_clients_back_from_a_prompt_peer),
 		cmocka_unit_test(test_a_moderate_loss_at_all_backends_is_reported),
 		cmocka_unit_test(test_the_only_backend_is_reported_and_stays_in_use),
+		cmocka_unit_test(test_replies_to_earlier_long_polls_end_no_fault),
+		cmocka_unit_test(test_replies_to_earlier_long_polls_hide_no_partial_loss),
+		cmocka_unit_test(test_the_heir_of_a_vanished_backend_has_a_fault_only_if_it_hangs),
 		cmocka_unit_test(
 			test_a_repaired_standby_takes_over_from_a_primary_that_still_fails),
+		cmocka_unit_test(test_a_standby_that_still_hangs_delays_no_second_failover),
 		cmocka_unit_test(test_clients_with_long_polls_leave_a_lossy_heir),
-		cmocka_unit_test(
-			test_chance_and_yielded_flows_rarely_make_added_flows_look_like_a_loss),
-		cmocka_unit_test(
-			test_clients_soon_return_from_a_maintenance_page_although_junk_goes_on),
-		cmocka_unit_test(
-			test_junk_of_the_usual_clients_rarely_leaves_them_on_a_maintenance_page),
-		cmocka_unit_test(test_clients_that_return_amid_junk_fail_no_backend),
-		cmocka_unit_test(test_junk_that_outnumbers_the_clients_keeps_no_primary_out),
 		cmocka_unit_test(test_a_hang_that_looks_like_junk_is_proved_again_ever_less_often),
 		cmocka_unit_test(test_a_loss_of_80_percent_is_mostly_found_within_15_rare_flows),
 		cmocka_unit_test(test_a_run_of_junk_at_the_heir_sends_no_clients_back),
 		cmocka_unit_test(test_a_partial_loss_that_looks_like_a_lull_is_found_within_10_s),
 		cmocka_unit_test(test_junk_does_not_prolong_the_trial_of_a_mute_backend),
-		cmocka_unit_test(test_slow_replies_are_not_taken_for_earlier_long_polls),
 		cmocka_unit_test(test_a_mute_backend_yields_no_rare_flow_that_the_proof_needs),
+		cmocka_unit_test(test_early_long_polls_end_no_fault_of_a_port_that_never_served),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
