@@ -12,7 +12,7 @@
 #include <sys/types.h>
 
 #include "edge/base/ip.h"
-#include "edge/verdict/group.h"
+#include "edge/model/queues.h"
 
 struct listener_query {
 	pid_t pid; /* of a process in the container, 0 = this host */
@@ -32,7 +32,7 @@ struct listener {
 	bool is_specific;   /* a found socket is bound to the address, and not to a wildcard */
 	uint32_t uid;	    /* of a found socket */
 	uint64_t cgroup_id; /* of the same socket; 0 if unknown */
-	struct verdict_queues queues;
+	struct model_queues queues;
 	/* Counters of the whole namespace. Only the last three include the other family. */
 	uint64_t ip_received, ip_delivered, udp_received, udp_sent, send_errors;
 	uint64_t listen_drops, flood_drops, rp_drops;

@@ -9,7 +9,7 @@
 #define STUCK_LOOKS 12u /* a queue that is read shrinks at least once in so many */
 #define STUCK_CONNECTIONS 3u
 
-void verdict_group_note(struct verdict_group *g, struct verdict_queues q, uint64_t now_ms)
+void verdict_group_note(struct verdict_group *g, struct model_queues q, uint64_t now_ms)
 {
 	g->suspects = g->suspects ? g->suspects & q.waiting : q.waiting;
 	if (!g->suspects || q.longest < g->longest || (!q.has_idle && !verdict_group_is_stuck(g))) {

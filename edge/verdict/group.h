@@ -9,16 +9,7 @@
 #ifndef EDGE_VERDICT_GROUP_H
 #define EDGE_VERDICT_GROUP_H
 
-#include <stdbool.h>
-#include <stdint.h>
-
-/* One look at the accept queues. */
-struct verdict_queues {
-	uint64_t waiting; /* a bit for each socket that has a queue */
-	uint32_t longest;
-	bool has_idle;
-	uint32_t socket_count;
-};
+#include "edge/model/queues.h"
 
 struct verdict_group {
 	uint64_t suspects; /* the sockets that have had a queue at each look; 0 = none */
@@ -27,7 +18,7 @@ struct verdict_group {
 	uint64_t next_ms; /* no look is needed earlier */
 };
 
-void verdict_group_note(struct verdict_group *g, struct verdict_queues q, uint64_t now_ms);
+void verdict_group_note(struct verdict_group *g, struct model_queues q, uint64_t now_ms);
 bool verdict_group_is_stuck(const struct verdict_group *g);
 
 #endif

@@ -579,7 +579,7 @@ bool verdict_port_wants_queues(const struct verdict_port *p, uint64_t now_ms)
 	       (p->share.is_pending || p->group.suspects) && now_ms >= p->group.next_ms;
 }
 
-void verdict_port_note_queues(struct verdict_port *p, struct verdict_queues q, uint64_t now_ms)
+void verdict_port_note_queues(struct verdict_port *p, struct model_queues q, uint64_t now_ms)
 {
 	verdict_group_note(&p->group, q, now_ms);
 	if (!verdict_group_is_stuck(&p->group) || (p->fault && !p->proof.share))

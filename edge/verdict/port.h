@@ -187,7 +187,7 @@ void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found,
 void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms);
 bool verdict_port_wants_queues(const struct verdict_port *p, uint64_t now_ms);
 /* Records a look at the accept queues, and sets the fault if one of them is stuck. */
-void verdict_port_note_queues(struct verdict_port *p, struct verdict_queues q, uint64_t now_ms);
+void verdict_port_note_queues(struct verdict_port *p, struct model_queues q, uint64_t now_ms);
 /* Ends the silence and the fault. */
 void verdict_port_clear(struct verdict_port *p);
 /* The same, because the application may have restarted. If its previous run served no client either, it must pass a trial. */

@@ -62,7 +62,7 @@ static void test_an_application_that_has_served_or_had_no_client_returns_at_once
 
 /* ---- listeners that share a port */
 
-static void serve_and_look(struct verdict_queues q)
+static void serve_and_look(struct model_queues q)
 {
 	serve(0);
 	verdict_port_note_queues(&port, q, now_ms);
@@ -74,12 +74,12 @@ static void test_a_stuck_listener_is_a_fault_until_its_queue_shrinks(void **stat
 	begin(0);
 	for (uint32_t i = 1; i <= 12; i++) {
 		assert_int_equal(port.fault, FAULT_NONE);
-		serve_and_look((struct verdict_queues){2 | i % 2, i, true, 4});
+		serve_and_look((struct model_queues){2 | i % 2, i, true, 4});
 	}
 	serve(0);
 	run(listening, 5000, false);
 	assert_int_equal(port.fault, FAULT_STALLED);
-	verdict_port_note_queues(&port, (struct verdict_queues){.has_idle = true}, now_ms);
+	verdict_port_note_queues(&port, (struct model_queues){.has_idle = true}, now_ms);
 	run(listening, 2000, false);
 	assert_int_equal(port.fault, FAULT_NONE);
 }
@@ -90,7 +90,7 @@ static void test_busy_listeners_are_not_stuck(void **state)
 	for (int kind = 0; kind < 4; kind++) {
 		begin(0);
 		for (uint32_t i = 0; i < 100; i++) {
-			const struct verdict_queues kinds[] = {
+			const struct model_queues kinds[] = {
 				{3, 9 + i, false, 4},	   /* all are overloaded */
 				{1u << i % 3, 9, true, 4}, /* they take turns */
 				{1, 9 + i % 8, true, 4},   /* one reads in batches */
