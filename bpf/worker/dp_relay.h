@@ -132,11 +132,13 @@ __noinline int dp_edge_vouches(__u32 node_num)
 	struct dp_workers *workers = w ? dp_workers_get(w->choice.svc_idx) : 0;
 	struct dp_node *edge;
 
-	if (!workers || !(workers->flags & DP_WORKERS_TRUST_EDGE) || dp_second_marks(w) ||
-	    w->tunnel.seq != node_num)
+	if (!workers || dp_second_marks(w) || w->tunnel.seq != node_num)
 		return 0;
 	edge = dp_node_other(w->tunnel.from_idx);
-	return w->pkt.l4_proto == IPPROTO_UDP || (edge && !dp_node_is_up(edge));
+	if (edge && edge->node_num == node_num)
+		return 1; /* it has found their tunnel repaired before this node has */
+	return (workers->flags & DP_WORKERS_TRUST_EDGE) &&
+	       (w->pkt.l4_proto == IPPROTO_UDP || (edge && !dp_node_is_up(edge)));
 }
 
 /* Is that node worth asking for this packet's flow? edged gives a suspect node up by clearing its bit.

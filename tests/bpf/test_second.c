@@ -63,6 +63,25 @@ static void test_second_when_previous_owner_is_suspect_then_connections_are_look
 	}
 }
 
+/* The edge has found their tunnel repaired before this worker has. */
+static void test_second_when_a_suspect_edge_names_itself_then_it_is_asked(void **state)
+{
+	struct bf *b = *state;
+
+	bf_need(b);
+	FOR_CELLS(c)
+	{
+		struct bf_in in = packet(c, c->prev, 0, NUM(c->prev));
+		struct bf_out out;
+
+		bf_flows_clear(b);
+		bf_set_node_state(b, c->prev, DP_NODE_SUSPECT);
+		set_workers(b, c, 0, 0, 0);
+		bf_run(b, BF_MESH_IN, &in, &out);
+		bf_expect_reason(b, DP_R_PASSED_ON, name_of(c));
+	}
+}
+
 static void test_second_when_previous_owner_is_given_up_then_here(void **state)
 {
 	struct bf *b = *state;
@@ -525,6 +544,7 @@ int main(void)
 		T(test_second_when_flow_is_here_then_served_by_the_edge_named),
 		T(test_second_when_flow_is_not_here_then_passed_back),
 		T(test_second_when_previous_owner_is_given_up_then_here),
+		T(test_second_when_a_suspect_edge_names_itself_then_it_is_asked),
 		T(test_second_when_own_entry_is_doubtful_then_previous_owner_is_asked),
 		T(test_second_when_own_entry_is_doubtful_then_former_owners_are_asked),
 		T(test_second_when_flow_went_on_then_it_ends_there),
