@@ -264,11 +264,19 @@ static bool counts_moderate_loss(const struct verdict_port *p)
 	       (p->sibling.share_count && p->share.loss_evidence >= SURE_LOSS_EVIDENCE);
 }
 
+/* A sibling falls idle when its pinned client moves here, for example after a change of weights. */
+static bool has_taken_client(const struct verdict_port *p)
+{
+	return p->is_pinned && !p->past.replied_ms && p->sibling.has_served && p->past.opener &&
+	       p->past.opener == verdict_client_tag(&p->sibling.client);
+}
+
 bool verdict_is_below_past(const struct verdict_port *p)
 {
 	const struct verdict_share *s = &p->share;
 	/* A port without a past or a witness relies on siblings that serve, but cannot be compared. */
-	bool has_example = p->sibling.is_serving && !p->sibling.share_count;
+	bool has_example =
+		(p->sibling.is_serving || has_taken_client(p)) && !p->sibling.share_count;
 
 	if (!s->shortfall || p->fault)
 		return s->shortfall && (s->is_witnessed || has_example || fails_every_flow(p));

@@ -133,6 +133,24 @@ static void test_a_moderate_loss_at_all_backends_is_reported(void **state)
 	}
 }
 
+static void test_a_pinned_client_that_moves_to_a_hung_backend_returns(void **state)
+{
+	const struct stream real = {CLIENTS(6, 1), .bytes = BYTES};
+
+	(void)state;
+	for (long seed = 0; seed < seeds(); seed++) {
+		world_begin("Nn", true, seed);
+		world.backend[0].backend.is_draining = true;
+		world_route();
+		(void)world_run(10, real, none);
+		world.backend[0].backend.is_draining = false;
+		world.backend[1].backend.weight = 1;
+		world_route();
+		world_set_loss(1);
+		assert_int_equal(world_run(8, real, none).ejections, 1);
+	}
+}
+
 static void test_the_only_backend_is_reported_and_stays_in_use(void **state)
 {
 	const struct scene s = {REAL(20, 3)};
@@ -355,6 +373,7 @@ int main(void)
 		cmocka_unit_test(test_a_busy_region_that_loses_a_quarter_is_mostly_found_in_10_s),
 		cmocka_unit_test(test_late_error_pages_take_no_clients_back_from_a_prompt_peer),
 		cmocka_unit_test(test_a_moderate_loss_at_all_backends_is_reported),
+		cmocka_unit_test(test_a_pinned_client_that_moves_to_a_hung_backend_returns),
 		cmocka_unit_test(test_the_only_backend_is_reported_and_stays_in_use),
 		cmocka_unit_test(test_replies_to_earlier_long_polls_end_no_fault),
 		cmocka_unit_test(test_replies_to_earlier_long_polls_hide_no_partial_loss),
