@@ -190,7 +190,8 @@ void watch_item(struct watch *w, const struct history_item *item)
 		f->has_new_backends |= item->is.len > 0;
 	} else if (item->kind == MODEL_KIND_SERVICE &&
 		   !model_service_decode(item->is.data, item->is.len, &s)) {
-		f->has_new_backends |= history_item_sets(item, "port");
+		f->has_new_backends |=
+			history_item_sets(item, "port") || history_item_sets(item, "check");
 		note_policy(f, &w->was.policy, &s.policy);
 		w->has_shrunk |= agent_service_shrinks(&w->was, &s);
 	} else if (item->kind == MODEL_KIND_SERVICE) {

@@ -53,6 +53,7 @@ HARMLESS+=("moved|udp|no harm|apply $LAB_DIR/@.edge --yes")
 HARMS+=(
 	"moved-to-none||usable backend|apply $LAB_DIR/@.edge --yes"
 	"moved-to-limit|udp|dropped|apply $LAB_DIR/@.edge --yes"
+	'inherited||failing backends|service set @ check=dns:name=example.org,timeout=500ms --force'
 	'per-packet||removed addresses|service rm @ --force'
 )
 guard_each guard_add_row "${HARMS[@]}" "$REMOTE" "${HARMLESS[@]}" "${STAGED[@]}"
@@ -64,7 +65,8 @@ NEAR+=("${VIP['per-packet']},7000,stream,5,1")
 guard_app second fra-1 serve
 guard_traffic pps
 lab_ctl fra-1 backend add reset 10.1.1.2 >/dev/null
-soon passing fra-2 $((${#VIP[@]} + 1))
+soon lab_ctl fra-1 backend add inherited 10.1.1.2 --check none
+soon passing fra-2 $((${#VIP[@]} + 2))
 WRITER=nyc-1 guard_each guard_start_row "$REMOTE"
 GUARD=8s guard_each guard_start_row "${HARMLESS[@]}"
 # One control socket has no room for all these clients.
