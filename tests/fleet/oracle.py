@@ -172,6 +172,9 @@ class Oracle:
         """Whether a backend has room, and no policy asks to keep the failing ones."""
         # A backend whose places are all held gets no flow that could show its fault.
         is_held = self.has("app=long") or self.has("vanish=yes clients=many")
+        # Long polls hold them too, and a standby takes no flows from a full backend.
+        if self.has("app=polls") and all(b.role == "standby" for b in self.working):
+            is_held = True
         is_full = is_held or any(b.role == "first" for b in self.working)
         if self.has("max-conns=4") and is_full:
             return False
@@ -323,6 +326,11 @@ class Oracle:
             # After an outage, it also takes a client from an edge that it suspects.
             if self.is_old and self.case.fault.group and "split" in mishap.what:
                 continue
+            # If the other edge holds the VIP, it cannot reach the backends of EDGE.
+            is_during = self.case.calm_until < mishap.until < self.case.repaired
+            if self._is_cut() and backend.node.name == EDGE and is_during:
+                if mishap.protocol == "udp" and mishap.what.startswith("moved"):
+                    continue
             causes = [backend.ending]
             if not is_final or self.has("on_failure=reset"):
                 causes.append(backend.failing)
