@@ -390,6 +390,10 @@ class Oracle:
         names = {None, *(b.name for b in near if b.role != "standby")}
         flows = case.results(case.began) if case.fault.script else self.late
         flows = [r for r in flows if r.region == HOME and r.sent > case.compared_until]
+        # A wrong check can fail the near backends a moment before the others.
+        if self.has("fault=guard-reverts-check"):
+            outages = self.service.outages
+            flows = [r for r in flows if not outages.overlap(r.sent, r.sent)]
         # Unanswered flows are a reason to compare with the next candidate for a while.
         is_answered = self.has("app!=one-way|polls") and not case.noise
         limit = binomial_limit(len(flows), 0 if is_answered else 0.1)
