@@ -61,6 +61,13 @@ struct verdict_finding verdict_refusal(const struct verdict_port *p, const struc
 	return UNDECIDED;
 }
 
+/* While old flows get replies, only the client of a new flow is a witness. */
+static bool has_unserved_witness(const struct verdict_port *p, uint64_t now_ms)
+{
+	return verdict_port_is_witnessed(p, now_ms) &&
+	       (!p->round.sign[DP_SIGN_REPLY] || p->past.is_opener_witness);
+}
+
 static bool is_closed(const struct verdict_port *p, const struct verdict_exam *x, uint64_t now_ms)
 {
 	const uint32_t *sign = p->round.sign;
@@ -73,7 +80,7 @@ static bool is_closed(const struct verdict_port *p, const struct verdict_exam *x
 			(p->fault || sign[DP_SIGN_OPENED])) ||
 		       sign[DP_SIGN_PROBE_REFUSED] || sign[DP_SIGN_REFUSED];
 	return sign[DP_SIGN_PROBE_REFUSED] ||
-	       (sign[DP_SIGN_REFUSED] && verdict_port_is_witnessed(p, now_ms));
+	       (sign[DP_SIGN_REFUSED] && has_unserved_witness(p, now_ms));
 }
 
 /* A flood can also keep a queue full, so an overflowing one needs a witness, unless it had stalled before. */
@@ -234,9 +241,7 @@ static struct verdict_finding examine_udp(const struct verdict_port *p,
 	const uint32_t *sign = p->round.sign;
 	uint32_t sent = sign[DP_SIGN_REQUEST] + sign[DP_SIGN_PROBE_SENT];
 	bool is_found = x->socket == VERDICT_SOCKET_FOUND;
-	/* While old flows get replies, only the client of a new flow is a witness. */
-	bool is_witnessed = verdict_port_is_witnessed(p, now_ms) &&
-			    (!sign[DP_SIGN_REPLY] || p->past.is_opener_witness);
+	bool is_witnessed = has_unserved_witness(p, now_ms);
 
 	if ((x->is_answer_due && sign[DP_SIGN_PROBE_ANSWERED]) ||
 	    (is_found && fault_is_refusal(p->fault)) ||
