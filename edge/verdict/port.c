@@ -47,6 +47,8 @@ uint16_t verdict_client_tag(const struct ip_addr *client)
 	return ip_is_zero(client) ? 0 : DP_CLIENT_TAG(words);
 }
 
+_Static_assert(VERDICT_RECOGNIZED <= 32, "each recognized client has a bit");
+
 /* 0 for a stranger. */
 static uint32_t recognized_bit(const struct verdict_port *p, uint16_t tag)
 {
