@@ -88,6 +88,8 @@ deaths() { # all of them together
 	local n
 	for n in "${NODES[@]}"; do ends "$n"; done | wc -l
 }
+# A crash loses the records that were not stored yet, and anti-entropy brings them again.
+ok 'the crashed nodes catch up' lab_ctl fra-1 wait --converged --timeout 30
 ok 'the history lists a poisoned change' like "$(lab_ctl fra-1 history poison-decode)" '*changed service poison-decode'
 ok 'no node died twice of one record' is "$(deaths)" $((2 * 10 + 2 * 3))
 status_names() { lab_ctl fra-1 status | grep 'a service record written by well crashed edged and is not applied, so its previous version stays in effect: "poison-route"'; }
