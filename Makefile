@@ -23,7 +23,7 @@ OUT    := build/$(if $(SAN),$(SAN),std)
 BIN    := $(OUT)
 
 # A new program needs its name here, its objects in a rule at the end of this file, and a page in docs/man.
-PROGRAMS := edged edgefwd edgectl edgemon edgelabels edgekube edgeproxy
+PRODUCT := edged edgefwd edgectl edgemon edgelabels edgekube edgeproxy
 
 # Debian 12 calls it msgpack, later releases msgpack-c.
 MSGPACK    := $(if $(shell pkg-config --exists msgpack 2>/dev/null && echo y),msgpack,msgpack-c)
@@ -67,7 +67,7 @@ LIB_OBJ  := $(LIB_SRC:%.c=$(OUT)/%.o)
 CTL_OBJ  := $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard cmd/edgectl/*.c)))
 BPF_SRC  := $(sort $(wildcard bpf/*.bpf.c))
 BPF_SKEL := $(BPF_SRC:bpf/%.bpf.c=$(OUT)/bpf/%.skel.h)
-PROGS    := $(addprefix $(BIN)/,$(PROGRAMS))
+PROGS    := $(addprefix $(BIN)/,$(PRODUCT))
 
 .PHONY: all deps install stage install-bundled deb tarball image dist check-deb clean help FORCE
 
@@ -84,7 +84,7 @@ install: $(PROGS)
 	install -m 755 $(filter-out %/edgectl,$(PROGS)) $(DESTDIR)$(PREFIX)/sbin
 	install -m 755 $(BIN)/edgectl $(DESTDIR)$(PREFIX)/bin
 	install -m 644 docs/man/*.5 $(DESTDIR)$(PREFIX)/share/man/man5
-	install -m 644 $(PROGRAMS:%=docs/man/%.8) $(DESTDIR)$(PREFIX)/share/man/man8
+	install -m 644 $(PRODUCT:%=docs/man/%.8) $(DESTDIR)$(PREFIX)/share/man/man8
 	for p in edge.conf edge.services; do echo ".so man5/$$p.5" > $(DESTDIR)$(PREFIX)/share/man/man8/$$p.8; done
 	echo ".so man8/edgectl.8" > $(DESTDIR)$(PREFIX)/share/man/man8/edge.8
 	install -m 644 README.md CHANGELOG.md LICENSE packaging/edge.conf.example $(DESTDIR)$(PREFIX)/share/doc/edge

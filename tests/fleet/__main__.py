@@ -20,7 +20,7 @@ import choices
 import plan
 import rounds
 from known import KNOWN
-from mesh import OUT
+from mesh import OUT, tries_last_release
 from presets import PRESETS
 
 ALL_PAIRS = sys.maxsize
@@ -39,6 +39,8 @@ def needs_of(preset):
         needs += f" mesh={setting('WIREGUARD')}"
     if setting("LAB_OLD"):
         needs += " place!=kubernetes"
+    if tries_last_release():
+        needs += f" {choices.of_last_release()}"
     if patterns := setting("T").split():
         faults, variants = (
             [

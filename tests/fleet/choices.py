@@ -41,6 +41,17 @@ def of_kind(kind):
     return [name for name in CHOICES if CHOICES[name].kind == kind]
 
 
+def of_last_release():
+    """Return the needs that leave out the features which the last release lacks."""
+    newer = [
+        f"{name}!={value}"
+        for name in CHOICES
+        for value, needs in CHOICES[name].needs.items()
+        if "old=none" in needs.split()
+    ]
+    return " ".join(["old=none ephemeral=no default-check=default", *newer])
+
+
 # ---- The layout, which all cases of a lab share
 
 choice("layout", "regions", "2 1 3 4")
@@ -160,3 +171,13 @@ option(
     {"500": "hash!=packet", "3": "app=request|greeting rate!=busy hash!=packet"},
 )
 option("standby", "yes")
+
+# ---- Settings that act only in some cases. Each must meet every fault in such a case.
+
+BETWEEN_REGIONS = "near!=0 far!=none dial=default max-conns!=4"
+ACTS_IN = {
+    ("spill", "80"): BETWEEN_REGIONS,
+    ("overflow", "50"): BETWEEN_REGIONS,
+    ("balance", "load"): "near=2|3 dial!=fra:0",
+    ("standby", "yes"): "scope=region eject!=1 panic=default",
+}

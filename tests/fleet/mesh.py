@@ -3,6 +3,7 @@
 
 import collections
 import contextlib
+import functools
 import itertools
 import json
 import os
@@ -38,6 +39,14 @@ def run(*command):
     if done.returncode:
         raise Failure(f"{' '.join(words)}: {done.stdout}{done.stderr}")
     return done.stdout
+
+
+@functools.cache
+def tries_last_release():
+    """Whether PROGRAMS is the last release, which had no `stats --all`."""
+    if PROGRAMS == OUT:
+        return False
+    return "--all" not in run(PROGRAMS / "edgectl", "stats", "--help")
 
 
 def wait_until(condition, limit_s=WAIT_S, pause_s=0.3):

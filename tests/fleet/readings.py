@@ -4,7 +4,7 @@
 import threading
 import time
 
-from mesh import Failure, wait_until
+from mesh import Failure, tries_last_release, wait_until
 from oracle import PROMISE_S
 
 
@@ -50,7 +50,7 @@ class Readings:
     def errors(self, since, fault=None):
         """Return what is wrong in readings after `since`, while the fault lasts."""
         with self._lock:
-            if self._began < since:
+            if self._began < since and not tries_last_release():
                 self._began = time.monotonic()
                 wait_until(lambda: not self._read(fault), PROMISE_S, 1)
             return self._errors

@@ -32,7 +32,7 @@ probe() { # COMMAND...: make, with the flags in its environment or as its argume
 		"$dir/out/probe" && is_hardened "$dir/out/probe"
 }
 
-for program in $(sed -n 's/^PROGRAMS := //p' Makefile); do
+for program in $(sed -n 's/^PRODUCT := //p' Makefile); do
 	ok "$program" is_hardened "$out/$program"
 done
 ok 'flags in the environment' probe CFLAGS=-O2 LDFLAGS=-Wl,-O1 make

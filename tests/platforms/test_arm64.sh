@@ -14,7 +14,7 @@ is_arm64() { readelf -h "$out/$1" | grep 'Machine:.*AArch64'; }
 has_barriers() { od -An -v -tx1 -w8 $out/bpf/dp.bpf.o | grep -q '^ c3 .. .. .. e1 00 00 00$'; }
 
 ok 'it builds' packaging/cross_make.sh arm64 -j1 WERROR=-Werror CFLAGS=-O0 OUT=$out all
-for program in $(sed -n 's/^PROGRAMS := //p' Makefile); do ok "$program is an arm64 program" is_arm64 "$program"; done
+for program in $(sed -n 's/^PRODUCT := //p' Makefile); do ok "$program is an arm64 program" is_arm64 "$program"; done
 ok 'its BPF programs have memory barriers' has_barriers
 ok '... and this kernel loads them' env OUT=$out tests/bpf/stats.sh
 tap_end
