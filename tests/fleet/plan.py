@@ -9,7 +9,7 @@ import functools
 import operator
 import random
 
-from choices import CHOICES, GROUPS, of_kind
+from choices import ACTS_IN, CHOICES, GROUPS, of_kind
 
 # How often a choice may leave its default without being forced to.
 BOLDNESS = dict(
@@ -66,6 +66,8 @@ def _find_conflicts():
 
 
 CONFLICTS = _find_conflicts()
+# The values beside which a setting has no effect.
+MASKED_BY = {BIT[value]: excluded_by(needs) for value, needs in ACTS_IN.items()}
 
 
 @functools.cache
@@ -86,6 +88,14 @@ def without(possible, excluded):
 
 def fix(possible, bit):
     return without(possible, CONFLICTS[bit])
+
+
+def with_effect(possible):
+    """Let the settings that are already fixed act, as far as that is possible."""
+    for setting, maskers in MASKED_BY.items():
+        if possible & DOMAIN[VALUE[setting][0]] == setting:
+            possible = without(possible, maskers) or possible
+    return possible
 
 
 def describe(case):
@@ -111,6 +121,7 @@ class Coverage:
     """The valid pairs that no case has had yet."""
 
     def __init__(self, possible):
+        self.possible = possible
         self.missing = dict.fromkeys(VALUE, 0)
         for bit in bits(possible & PAIRED):
             rest = fix(possible, bit)
@@ -121,8 +132,21 @@ class Coverage:
         self.valid = dict(self.missing)
 
     def add(self, mask):
+        fault = mask & DOMAIN["fault"]
+        masked = self._masked_settings(mask, fault)
         for bit in bits(mask):
-            self.missing[bit] &= ~mask
+            unmet = masked if bit == fault else fault if bit & masked else 0
+            self.missing[bit] &= ~mask | unmet
+
+    def _masked_settings(self, mask, fault):
+        """Return a case's settings that could act beside its fault, but do not."""
+        return sum(
+            setting
+            for setting, maskers in MASKED_BY.items()
+            if mask & setting
+            and mask & maskers
+            and without(fix(fix(self.possible, fault), setting), maskers)
+        )
 
     def is_complete(self):
         return not any(self.missing.values())
@@ -224,6 +248,7 @@ class Planner:
     def _complete(self, possible, boldness):
         chosen = possible & (LAYOUT | DOMAIN["fault"])
         for name in self._shuffled(CHOICES):
+            possible = with_effect(possible)
             order = list(bits(possible & DOMAIN[name]))
             if self.random.random() < boldness[CHOICES[name].kind]:
                 self.random.shuffle(order)

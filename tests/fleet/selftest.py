@@ -6,7 +6,7 @@ import re
 import sys
 
 import plan
-from choices import CHOICES, of_kind
+from choices import ACTS_IN, CHOICES, of_kind
 from mesh import PROGRAMS, run
 from presets import PRESETS
 from service import OPTIONS
@@ -49,6 +49,17 @@ def checks():
         if any(plan.matches(case, needs) for case in cases)
     }
     yield "2,500 cases cover each valid pair", [p for p in coverage.pairs() if not p[2]]
+    yield "a setting meets each fault of an application where it can act", [
+        (name, fault)
+        for (name, value), needs in ACTS_IN.items()
+        for fault in CHOICES["fault"].needs
+        if fault.startswith("app-")
+        and not any(
+            plan.matches(case, f"{name}={value} {needs}")
+            for case in cases
+            if case["fault"] == fault
+        )
+    ]
     yield "the default of each setting is its most frequent value", [
         name
         for name in of_kind("policy") + of_kind("option")
