@@ -111,18 +111,19 @@ class Oracle:
         )
         return self.case.concerns(problem) and not is_true and not is_excused
 
-    def _harms_old_worker(self):
-        """Whether the disturbance is harmless only on workers of this release."""
+    def _harmless_until(self):
+        """From then on, the disturbance is harmless only on workers of this release."""
         case = self.case
         if not any(b.node.name in case.mesh.old for b in self.service.present()):
-            return False
+            return math.inf
         # Its relay opens a port only after the backend is published.
         if self.has("place=proxy fault=add"):
-            return True
+            return 0
         # The repair of a removal adds the backend again.
-        if self.has("place=proxy fault=remove"):
-            return any(b.node.name in case.mesh.old for b in case.victims)
-        return self.has("return=direct") and case.fault.outage_s > 0
+        has_old_victim = any(b.node.name in case.mesh.old for b in case.victims)
+        if self.has("place=proxy fault=remove") and has_old_victim:
+            return case.until - UNDER_WAY_S
+        return 0 if self.has("return=direct") and case.fault.outage_s else math.inf
 
     def _is_cut(self):
         """Whether the fault may have struck the edge that holds the VIP."""
@@ -263,11 +264,12 @@ class Oracle:
             )
 
     def false_reports(self):
-        case = self.case
-        if case.fault.script or self._harms_old_worker():
+        case, until = self.case, self._harmless_until()
+        if case.fault.script or not until:
             return
         if self.is_harmless and not self._hops() and not case.fault.hops:
-            yield from describe(self.samples, self._is_unexpected)
+            samples = case.lab.observer.since(case.began, until)
+            yield from describe(samples, self._is_unexpected)
         for backend in set(self.working) - set(self.misjudged):
             event = f"backend_ejected backend={backend.address}"
             yield from case.mesh.log_lines(event)[:1]
@@ -287,15 +289,13 @@ class Oracle:
 
     def no_loss(self):
         case, outages = self.case, self.service.outages
-        if self._harms_old_worker():
-            return
         for stream in case.streams + case.side_streams if self.is_harmless else ():
             span_s = UNDER_WAY_S + (POLL_S if stream.verb == "poll" else 0)
             # A flow that is open when its backend is removed ends with it.
             ends = [p[0] for b in self.service.backends.values() for p in b.ending]
             losses = [
                 r
-                for r in lost(stream.between(case.calm_until))
+                for r in lost(stream.between(case.calm_until, self._harmless_until()))
                 if not outages.overlap(r.sent, r.sent + span_s)
                 and not any(
                     t - span_s < r.sent < max(t + UNDER_WAY_S, case.began) for t in ends
