@@ -61,6 +61,23 @@ static __always_inline __u32 dp_pub_refusal(struct __sk_buff *skb, const struct 
 	return bytes + overhead > host->mesh_mtu ? mtu : 0;
 }
 
+/* Names this node as the previous owner if it serves the packet's UDP flow. A worker that has an outdated entry for the flow asks only
+ * the named node and the former owners in its own table. */
+/* Work: reads pkt; changes fwd_key, wrap. */
+__noinline int dp_pub_name_self(struct dp_work *w)
+{
+	struct dp_self *self = dp_self_get();
+	struct dp_flow_fwd *f;
+
+	if (!w || !self || w->pkt.l4_proto != IPPROTO_UDP || w->pkt.frag == DP_FRAG_LATER)
+		return 0;
+	dp_fwd_key(&w->pkt, &w->fwd_key);
+	f = dp_fwd_assured(&w->fwd_key);
+	if (f && !dp_flow_is_away(f))
+		w->wrap.seq = self->node_num;
+	return 0;
+}
+
 static __always_inline enum dp_end dp_pub_remote(struct __sk_buff *skb, struct dp_work *w)
 {
 	struct dp_host *host = dp_host_get();
@@ -72,6 +89,8 @@ static __always_inline enum dp_end dp_pub_remote(struct __sk_buff *skb, struct d
 	if (dp_syn_is_narrow(host, &w->pkt) && dp_clamp_syn(skb, &w->pkt, host->uplink_mtu, 0))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_wrap_choice(skb, w, DP_ETH_BYTES);
+	if (DP_RARE(w->choice.prev_idx & DP_PREV_MORE))
+		(void)dp_pub_name_self(w);
 	mtu = dp_pub_refusal(skb, w, host, svc);
 	if (mtu)
 		return dp_too_big(skb, w, mtu);
@@ -91,7 +110,7 @@ static __always_inline int dp_is_for_no_vip(struct __sk_buff *skb)
 }
 
 /* Forwards or serves a packet that may be for a VIP. `out` and *told are what XDP's verdict says. */
-/* Work: changes bytes, choice, embed, frag, frag_key, path, pkt, tunnel, wrap. */
+/* Work: changes bytes, choice, embed, frag, frag_key, fwd_key, path, pkt, tunnel, wrap. */
 __noinline enum dp_end dp_pub_in_told(struct __sk_buff *skb, enum dp_step out,
 				      const struct dp_choice *told)
 {

@@ -123,6 +123,14 @@ __noinline int dp_is_worker(__u32 svc_idx, __u32 node_idx)
 	       (workers->bit[at] | workers->bit[at + DP_NODE_MAX / 64]) >> node_idx % 64 & 1;
 }
 
+/* An edge that names itself as the previous owner has returned, even if this node's edged does not know that yet. */
+static __always_inline int dp_edge_names_itself(const struct dp_work *w, __u32 node_idx,
+						const struct dp_node *node)
+{
+	return node_idx == w->tunnel.from_idx && w->tunnel.seq == node->node_num &&
+	       !dp_second_marks(w);
+}
+
 /* An edge names a datagram's previous owner only while it reaches that node. A packet from a suspect edge shows that this node's
  * view is outdated. Does that overrule this node's suspicion? */
 /* Work: reads choice, pkt, tunnel. */
@@ -135,23 +143,20 @@ __noinline int dp_edge_vouches(__u32 node_num)
 	if (!workers || dp_second_marks(w) || w->tunnel.seq != node_num)
 		return 0;
 	edge = dp_node_other(w->tunnel.from_idx);
-	if (edge && edge->node_num == node_num)
-		return 1; /* it has found their tunnel repaired before this node has */
+	if (edge && dp_edge_names_itself(w, w->tunnel.from_idx, edge))
+		return 1;
 	return (workers->flags & DP_WORKERS_TRUST_EDGE) &&
 	       (w->pkt.l4_proto == IPPROTO_UDP || (edge && !dp_node_is_up(edge)));
 }
 
-/* Is that node worth asking for this packet's flow? edged gives a suspect node up by clearing its bit.
- * An edge that names itself as the previous owner has returned, even if edged does not know that yet. */
+/* Is that node worth asking for this packet's flow? edged gives a suspect node up by clearing its bit. */
 static __always_inline int dp_hop_may_have(const struct dp_work *w, __u32 node_idx)
 {
 	struct dp_node *node = dp_node_other(node_idx);
 
 	return node && !dp_hop_is_futile(w, node) &&
 	       (dp_hop_fits(w, node) || dp_edge_vouches(node->node_num)) &&
-	       (dp_node_is_up(node) ||
-		(node_idx == w->tunnel.from_idx && w->tunnel.seq == node->node_num &&
-		 !dp_second_marks(w)) ||
+	       (dp_node_is_up(node) || dp_edge_names_itself(w, node_idx, node) ||
 		dp_is_worker(w->choice.svc_idx, node_idx));
 }
 

@@ -127,7 +127,7 @@ static void entry_replace(int side, bool is_reply, const void *key, const void *
 
 /* ---- Intended changes of one frame's result ---- */
 
-/* An edge sets DP_GRE_F_SEARCH for a row with former owners. All other bits must be the same. */
+/* An edge sets DP_GRE_F_SEARCH for a row with former owners, and may name itself in the sequence word. All other bits must be the same. */
 static bool is_search_flag(const struct step *s)
 {
 	uint8_t frame[sizeof(rigs->out)];
@@ -138,6 +138,8 @@ static bool is_search_flag(const struct step *s)
 		return false;
 	memcpy(frame, s->release.frame, sizeof(frame));
 	frame[gre + 4] |= DP_GRE_F_SEARCH;
+	if (model_get16(modelled.frame + gre + 10) == (uint16_t)world.self.node_num)
+		memcpy(frame + gre + 8, modelled.frame + gre + 8, sizeof(world.self.node_num));
 	patched.release.frame = frame;
 	return !difference(&patched) && modelled.frame[gre + 4] == DP_GRE_F_SEARCH;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Second chances, the edge's side: when a row's previous owner is named, what that costs, an edge that is the owner itself; and
  * fragments, which stay together. */
-#include "tests/bpf/second_cells.h"
+#include "tests/bpf/search_cells.h"
 
 /* ---- The edge ---- */
 
@@ -286,6 +286,32 @@ static void test_second_when_fragments_then_they_stay_together(void **state)
 	}
 }
 
+static void test_edge_when_it_has_a_flow_as_a_former_owner_then_names_itself(void **state)
+{
+	FOR_UDP(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in = packet(c, c->edge, 0, 0);
+		struct dp_flow_fwd_key key = fwd_key(&in.pkt);
+		struct dp_flow_fwd own = {.slot = svc_of(c), .cport_be = key.cport_be};
+		struct bf_out out;
+
+		in.pkt.outer_src = in.pkt.outer_dst = NULL;
+		set_formers(b, c, BF_SVC_EXACT4, BITS(BF_SELF));
+		bf_run(b, BF_PUB_IN, &in, &out);
+		assert_int_equal(out.seen.gre_seq, NUM(BF_NODE_V4));
+
+		assert_int_equal(bf_flow_put(b, true, false, &key, &own, BPF_ANY), 0);
+		bf_run(b, BF_PUB_IN, &in, &out);
+		assert_int_equal(out.seen.gre_seq, NUM(BF_SELF));
+
+		own.away_idx = BF_NODE_V6;
+		assert_int_equal(bf_flow_put(b, true, false, &key, &own, BPF_ANY), 0);
+		bf_run(b, BF_PUB_IN, &in, &out);
+		assert_int_equal(out.seen.gre_seq, NUM(BF_NODE_V4));
+	}
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup(f, setup)
@@ -296,6 +322,7 @@ int main(void)
 		T(test_edge_when_owner_is_lossy_then_used_only_without_a_better_node),
 		T(test_edge_when_word_makes_it_too_big_then_counted),
 		T(test_edge_when_it_is_the_owner_then_passes_on_itself),
+		T(test_edge_when_it_has_a_flow_as_a_former_owner_then_names_itself),
 		T(test_second_when_fragments_then_they_stay_together),
 	};
 

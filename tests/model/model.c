@@ -554,7 +554,7 @@ static void pub_in(struct model_step *s, uint32_t parse_reason)
 {
 	struct model_choice c = {};
 	uint64_t word;
-	uint32_t node;
+	uint32_t node, seq;
 	bool is_told;
 
 	if (!edge(s, parse_reason, &c))
@@ -573,9 +573,11 @@ static void pub_in(struct model_step *s, uint32_t parse_reason)
 	/* Nobody is told by an error about an error, or that IPv6's minimum is too much. */
 	is_told = s->p.is_df && !s->p.frag && !model_is_icmp(&s->p) &&
 		  (s->p.family == 4 || s->p.l3_bytes > 1280);
+	seq = seq_of(s->w, &c, s->p.l4_proto);
+	if (c.has_formers && model_serves_session(s->w, &s->p))
+		seq = s->w->self.node_num;
 	model_encap(s, node, DP_GRE_KEY(c.has_formers ? DP_GRE_F_SEARCH : 0, DP_BE_TOKEN(word)),
-		    seq_of(s->w, &c, s->p.l4_proto), is_told,
-		    s->p.frag == MODEL_LATER ? DP_R_FRAG_FOLLOWED : DP_R_FORWARDED);
+		    seq, is_told, s->p.frag == MODEL_LATER ? DP_R_FRAG_FOLLOWED : DP_R_FORWARDED);
 }
 
 void model_run(struct model_world *w, enum model_hook hook, const uint8_t *frame, size_t len,

@@ -264,6 +264,8 @@ uint32_t model_port_word(const struct model_world *w, const struct dp_vip *vip, 
 			 uint32_t port);
 uint32_t model_next_state(uint32_t state, const struct model_pkt *p, bool is_reply);
 bool model_slot_serves(const struct model_world *w, const struct model_flow *f);
+/* Does the packet belong to an assured UDP flow of this node? */
+bool model_serves_session(struct model_world *w, const struct model_pkt *p);
 
 /* model_search.c */
 bool model_is_midstream(const struct model_pkt *p);

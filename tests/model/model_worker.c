@@ -53,6 +53,13 @@ static struct model_flow *flow_of(struct model_world *w, const struct model_pkt 
 	return NULL;
 }
 
+bool model_serves_session(struct model_world *w, const struct model_pkt *p)
+{
+	const struct model_flow *f = p->frag == MODEL_LATER ? NULL : flow_of(w, p);
+
+	return f && f->l4_proto == IPPROTO_UDP && f->is_assured && !f->away_idx;
+}
+
 /* Does the flow's backend still have its slot, and take packets? */
 static bool slot_is(const struct model_world *w, const struct model_flow *f)
 {
