@@ -420,7 +420,7 @@ static bool is_filtering(const struct verdict_port *p, const struct verdict_exam
 		       !x->queued && !p->silence.findings;
 	if (x->is_guest)
 		return x->filtered || container_stop(p, x) == FAULT_BLOCKED;
-	return p->past.refused_ms >= p->share.since_ms;
+	return x->is_selective || p->past.refused_ms >= p->share.since_ms;
 }
 
 /* Names the fault of a proven shortfall that the probes do not explain. FAULT_NONE: the clients are turned away on purpose, or it is too early to tell. */

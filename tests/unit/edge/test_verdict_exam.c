@@ -599,6 +599,23 @@ static void test_an_unfinished_handshake_and_a_late_reply_end_no_stall(void **st
 	assert_int_equal(verdict_examine(&port, &x, now_ms).fault, FAULT_NONE);
 }
 
+static void test_late_polls_do_not_make_a_pods_allow_list_a_partial_loss(void **state)
+{
+	const struct verdict_exam exam = {.is_answer_due = true, .is_selective = true};
+
+	(void)state;
+	begin_shortfall(UDP);
+	add_busy_sibling();
+	port.share.served = 2;
+	port.share.since_ms = now_ms;
+	port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_REQUEST] = 10;
+	port.round.sign[DP_SIGN_PROBE_SENT] = 2;
+	port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_BLOCKED);
+	port.share.is_witnessed = false;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -643,6 +660,7 @@ int main(void)
 		cmocka_unit_test(
 			test_an_allow_list_explains_the_shortfall_after_its_strangers_have_left),
 		cmocka_unit_test(test_only_an_unserved_flow_fails_a_trial_amid_a_hosts_send_errors),
+		cmocka_unit_test(test_late_polls_do_not_make_a_pods_allow_list_a_partial_loss),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
