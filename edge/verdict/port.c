@@ -228,6 +228,7 @@ static void note_answers(struct verdict_port *p, const struct verdict_traffic *t
 		return;
 	p->past.sizes |= p->silence.size;
 	p->past.answers += p->past.answers < DIALOGUE_ANSWERS;
+	p->past.longest_silence_ms -= p->past.longest_silence_ms > 0;
 	if (!p->fault && p->silence.repeaters && !p->silence.has_replied)
 		p->past.longest_silence_ms =
 			MAX(p->past.longest_silence_ms, now_ms - p->silence.since_ms);

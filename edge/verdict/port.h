@@ -70,7 +70,7 @@ struct verdict_port {
 		uint64_t accepted_ms;	 /* a new flow has got its first answer */
 		uint64_t unaccepted_ms;	 /* many new flows of an examination have got none */
 		uint64_t replied_ms;	 /* the application has answered, and not only its kernel */
-		uint64_t longest_silence_ms; /* that a reply has ended without a fault */
+		uint64_t longest_silence_ms; /* that ended without a fault; it fades with replies */
 		uint64_t stop_ms;
 		enum fault stop;    /* of the latest finding that had one */
 		uint32_t answers;   /* observations with an answer, since the last long pause */

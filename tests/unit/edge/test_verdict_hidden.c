@@ -158,6 +158,17 @@ static void test_sessions_that_expect_no_reply_are_no_fault(void **state)
 	assert_int_equal(port.fault, FAULT_NONE);
 }
 
+static void test_an_earlier_pause_of_replies_is_forgotten(void **state)
+{
+	(void)state;
+	begin(UDP);
+	converse(10000, 4, true);
+	converse(5000, 4, false);
+	converse(1200000, 4, true);
+	converse(8500, 4, false);
+	assert_int_equal(port.fault, FAULT_MUTE);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -168,6 +179,7 @@ int main(void)
 		cmocka_unit_test(test_busy_listeners_are_not_stuck),
 		cmocka_unit_test(test_clients_that_keep_their_sockets_show_a_mute_application),
 		cmocka_unit_test(test_sessions_that_expect_no_reply_are_no_fault),
+		cmocka_unit_test(test_an_earlier_pause_of_replies_is_forgotten),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
