@@ -22,6 +22,7 @@
 #include "bpf/worker/dp_life.h"
 #include "bpf/worker/dp_own.h"
 #include "bpf/worker/dp_outcome.h"
+#include "bpf/worker/dp_signal.h"
 
 #define DP_PATH_PROBE_KEEP_S 70 /* Linux repeats a SYN-ACK for 63 s, if the probe's reset is lost */
 
@@ -138,6 +139,9 @@ __noinline int dp_path_probe_back(struct __sk_buff *skb, __u32 is_bridge)
 	if (!note || dp_ago_s(note->sent_s) > DP_PATH_PROBE_KEEP_S ||
 	    dp_leaves_from_vip(skb, &w->pkt) || dp_path_probe_is_flow(w))
 		return 0;
+	/* The probe has not reached the application's machine, as with a pod that has left its bridge. */
+	if (dp_is_icmp(&w->pkt) && dp_signal_icmp_kind(&w->pkt) == DP_SIGNAL_HOST)
+		return 1;
 	dp_outcome_sign(note->slot, w->rev_key.l4_proto, w->rev_key.bport_be,
 			dp_path_probe_is_refusal(&w->pkt) ? DP_SIGN_PROBE_REFUSED
 							  : DP_SIGN_PROBE_ANSWERED);

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* A backend keeps sending on a flow that the worker has given up. No such packet may leave with the backend's address. */
+#include <netinet/ip_icmp.h>
+
 #include "tests/bpf/search_cells.h"
 #include "tests/bpf/sweep_steps.h"
+#include "tests/lib/bpf_icmp.h"
 
 #define PORT 40000
 #define HOUR_S 3600
@@ -107,14 +110,13 @@ static void expect_fragments_dropped(struct bf *b, struct bf_in in, uint32_t rea
 	bf_expect_reason(b, DP_R_REPLY_FRAGMENT, "the second fragment");
 }
 
-static void test_fragments_when_they_answer_a_probe_then_dropped(void **state)
+/* Makes the programs expect the answer to a UDP probe. */
+static struct dp_flow_rev_key note_probe(struct bf *b)
 {
 	struct dp_flow_rev_key key = {.cport_be = htons(DP_PATH_PROBE_PORT_LO),
 				      .bport_be = htons(8080),
 				      .l4_proto = IPPROTO_UDP};
-	struct bf *b = begin(state, cells);
 	struct bf_in in = from_edge(cells, PORT, 0);
-	int probes = bf_map(b, "dp_path_probe");
 	struct dp_flow_fwd f;
 
 	expect_here(b, &in, DP_R_DELIVERED_HOST, "a flow that shows the programs' clock");
@@ -122,10 +124,45 @@ static void test_fragments_when_they_answer_a_probe_then_dropped(void **state)
 	const uint32_t note[] = {f.slot, f.seen_s + HOUR_S};
 
 	bf_addr(BF_CLIENT4, key.client);
-	assert_int_equal(bpf_map_update_elem(probes, &key, note, BPF_ANY), 0);
+	assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_path_probe"), &key, note, BPF_ANY), 0);
+	return key;
+}
+
+static void test_fragments_when_they_answer_a_probe_then_dropped(void **state)
+{
+	struct bf *b = begin(state, cells);
+	struct dp_flow_rev_key key = note_probe(b);
+
 	expect_fragments_dropped(b, from_backend(cells, DP_PATH_PROBE_PORT_LO, 0),
 				 DP_R_PROBE_ANSWER);
-	assert_int_equal(bpf_map_delete_elem(probes, &key), 0);
+	assert_int_equal(bpf_map_delete_elem(bf_map(b, "dp_path_probe"), &key), 0);
+}
+
+static void test_errors_about_a_probe_are_dropped_but_a_lost_host_is_no_refusal(void **state)
+{
+	const struct pkt_spec probe = {.src = BF_CLIENT4,
+				       .dst = "10.0.0.5",
+				       .sport = DP_PATH_PROBE_PORT_LO,
+				       .dport = 8080,
+				       .l4_proto = IPPROTO_UDP};
+	struct bf *b = begin(state, cells);
+	struct dp_flow_rev_key key = note_probe(b);
+
+	for (int is_port = 0; is_port < 2; is_port++) {
+		struct icmp_spec error = {.type = ICMP_DEST_UNREACH,
+					  .code = is_port ? ICMP_PORT_UNREACH : ICMP_HOST_UNREACH,
+					  .quote = &probe};
+		struct bf_in in = {.pkt = {.src = probe.dst, .dst = probe.src}};
+		uint8_t msg[PKT_MAX];
+		struct bf_out out;
+
+		icmp_fill(&in.pkt, &error, msg);
+		bf_run(b, BF_UP_OUT, &in, &out);
+		bf_expect_reason(b, DP_R_PROBE_ANSWER, "an error");
+		assert_int_equal(bf_pulse(b, svc_of(cells)).signs[0][DP_SIGN_PROBE_REFUSED],
+				 is_port);
+	}
+	assert_int_equal(bpf_map_delete_elem(bf_map(b, "dp_path_probe"), &key), 0);
 }
 
 static void test_fragments_when_their_first_is_orphaned_then_dropped(void **state)
@@ -215,6 +252,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_fragments_when_they_answer_a_probe_then_dropped),
+		cmocka_unit_test(
+			test_errors_about_a_probe_are_dropped_but_a_lost_host_is_no_refusal),
 		cmocka_unit_test(test_fragments_when_their_first_is_orphaned_then_dropped),
 		cmocka_unit_test(
 			test_syn_ack_when_a_flood_has_evicted_its_flow_then_only_direct_ones_pass),
