@@ -85,6 +85,13 @@ static bool has_untried_sibling(const struct verdict_port *p)
 	return p->sibling.count > p->sibling.share_count;
 }
 
+/* An application may ignore a declared port, and scanners still try it. */
+static bool may_be_unused(const struct verdict_port *p)
+{
+	return !p->is_required && p->share.shortfall == VERDICT_SHARE_NEVER &&
+	       p->past.refused_ms >= p->share.since_ms;
+}
+
 static bool is_comparable(const struct verdict_port *p)
 {
 	const struct verdict_share *s = &p->share;
@@ -98,7 +105,7 @@ static bool is_comparable(const struct verdict_port *p)
 		return false;
 	/* Pinned clients send their junk to one backend alone, which lowers its share but not the number of flows that it serves. */
 	if (p->is_pinned && !s->is_witnessed)
-		return s->is_loss && !s->has_one_client && !s->served &&
+		return s->is_loss && !s->has_one_client && !s->served && !may_be_unused(p) &&
 		       s->evidence >= EVIDENCE_WITHOUT_LOSS;
 	return !p->is_pinned || s->is_loss;
 }
@@ -126,7 +133,8 @@ static bool needs_more_flows(const struct verdict_port *p)
 	    verdict_share_evidence(s, sibling_share(p)))
 		return true;
 	return has_untried_sibling(p) && p->sibling.share_max < SIBLING_SHARE_MIN &&
-	       (p->sibling.share_count ? has_lost_clients(p) : s->asked < FUTILE_FLOWS);
+	       (p->sibling.share_count && !may_be_unused(p) ? has_lost_clients(p)
+							    : s->asked < FUTILE_FLOWS);
 }
 
 static uint64_t fault_period_ms(const struct verdict_port *p)

@@ -180,11 +180,12 @@ struct window {
 	struct verdict_counts counts, before;
 	struct verdict_counts newest; /* of LASTING_SPANS spans, whether due or not */
 	float waiting;		      /* flows that are not due yet; `counts` leaves them out */
-	float witnessed;	      /* flows that are known to be usual requests */
-	bool has_new_witness;	      /* in the spans of `newest` */
-	bool is_ongoing;	      /* the newest span is short */
-	bool is_mixed;		      /* a flow was served before the last short span */
-	float kept_seconds; /* each weighted by the share of flows that the port has kept */
+	float unshared;	      /* due flows that are too young to show in the siblings' shares */
+	float witnessed;      /* flows that are known to be usual requests */
+	bool has_new_witness; /* in the spans of `newest` */
+	bool is_ongoing;      /* the newest span is short */
+	bool is_mixed;	      /* a flow was served before the last short span */
+	float kept_seconds;   /* each weighted by the share of flows that the port has kept */
 	size_t span_count;
 	float spans, spans_before;	       /* as a measure of time with traffic */
 	unsigned short_spans, witnessed_spans; /* of those that are due */
@@ -217,6 +218,7 @@ static void widen(struct window *w, const struct verdict_span *s, uint64_t now_m
 	c.seconds *= kept;
 	add(&w->counts, &c, 1);
 	w->waiting += s->counts.asked - c.asked;
+	w->unshared += now_ms - s->at_ms < RECENT_MS ? c.asked : 0;
 	w->is_mixed |= c.served && w->last_short_ms;
 	w->spans += kept;
 	w->witnessed += fminf(s->usual, c.asked);
@@ -358,6 +360,8 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 		.is_witnessed = c->served ? are_witnesses_short
 					  : w->witnessed_spans >= MIN(w->short_spans, spans_min)};
 
+	/* A few earlier long polls must not make a new burst of junk look lasting. */
+	s.is_lasting &= s.is_witnessed || w->legacy || 3 * w->unshared <= 2 * c->asked;
 	s.evidence = verdict_share_evidence(&s, expected);
 	return s;
 }

@@ -362,14 +362,34 @@ static void test_a_comparison_is_not_prolonged_for_flows_that_reach_no_candidate
 	const struct scene scan = {.traits = UDP | STRANGER | REFUSES, .exam = {ABSENT}};
 
 	(void)state;
-	begin(UDP | FRESH | OPTIONAL);
-	port.sibling.count = 1;
-	for (unsigned ms = 0; ms < 20000; ms += STEP_MS) {
-		step(&scan, true);
-		if (ms == 12000)
-			assert_true(verdict_wants_candidate(&port, now_ms));
+	/* The peers in the region get the scan too. */
+	for (uint32_t peers = 0; peers < 2; peers++) {
+		begin(UDP | FRESH | OPTIONAL);
+		port.sibling.count = 1 + peers;
+		port.sibling.share_count = peers;
+		for (unsigned ms = 0; ms < 20000; ms += STEP_MS) {
+			step(&scan, true);
+			if (ms == 12000)
+				assert_true(verdict_wants_candidate(&port, now_ms));
+		}
+		assert_false(verdict_wants_candidate(&port, now_ms));
 	}
-	assert_false(verdict_wants_candidate(&port, now_ms));
+}
+
+static void test_a_scan_of_an_unused_port_moves_no_pinned_client(void **state)
+{
+	struct verdict_traffic t = {.sign = {[DP_SIGN_OPENED] = 1, [DP_SIGN_REFUSED] = 1},
+				    .tally[DP_TALLY_ASKED] = 1};
+
+	(void)state;
+	begin(FRESH | OPTIONAL);
+	port.is_pinned = true;
+	port.sibling.count = 1;
+	for (t.clients.asked = 1; t.clients.asked < 40; t.clients.asked++) {
+		now_ms += STEP_MS;
+		verdict_port_observe(&port, &t, now_ms);
+		assert_false(verdict_wants_candidate(&port, now_ms));
+	}
 }
 
 static void test_the_rate_limit_of_icmp_errors_does_not_acquit_a_nat_rule(void **state)
@@ -616,6 +636,24 @@ static void test_late_polls_do_not_make_a_pods_allow_list_a_partial_loss(void **
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
 }
 
+/* The siblings' shares are still those from before the junk. */
+static void test_earlier_long_polls_do_not_make_new_junk_a_lasting_loss(void **state)
+{
+	const struct scene poll = {.traits = UDP | STRANGER, .exam = {ARRIVES}};
+	struct verdict_traffic junk = {.tally[DP_TALLY_ASKED] = 3};
+
+	(void)state;
+	begin(UDP);
+	for (unsigned ms = 0; ms < 6000; ms += STEP_MS)
+		step(&poll, ms % 3000 == 1000);
+	add_busy_sibling();
+	for (junk.clients.asked = 1; junk.clients.asked <= 8; junk.clients.asked++) {
+		now_ms += STEP_MS;
+		verdict_port_observe(&port, &junk, now_ms);
+		assert_false(verdict_falls_short(&port));
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -661,6 +699,8 @@ int main(void)
 			test_an_allow_list_explains_the_shortfall_after_its_strangers_have_left),
 		cmocka_unit_test(test_only_an_unserved_flow_fails_a_trial_amid_a_hosts_send_errors),
 		cmocka_unit_test(test_late_polls_do_not_make_a_pods_allow_list_a_partial_loss),
+		cmocka_unit_test(test_a_scan_of_an_unused_port_moves_no_pinned_client),
+		cmocka_unit_test(test_earlier_long_polls_do_not_make_new_junk_a_lasting_loss),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
