@@ -166,6 +166,13 @@ static void publish(struct own_backend *o, bool is_urgent)
 	agent_pump(o->agent);
 }
 
+/* Is the hop of this fault a guess, unless the socket can be seen? UDP has no handshake that shows how far a lost flow got. */
+static bool needs_socket(enum fault fault, const struct verdict_port *p)
+{
+	return fault == FAULT_SILENT || fault == FAULT_BLOCKED ||
+	       (fault == FAULT_PARTIAL && p && p->l4_proto == IPPROTO_UDP);
+}
+
 /* has_news: the check has a new text, which is published even if the verdict stands. */
 static void update(struct own_backend *o, uint64_t detected_ns, bool has_news)
 {
@@ -184,8 +191,7 @@ static void update(struct own_backend *o, uint64_t detected_ns, bool has_news)
 	h.cause = (uint8_t)v.cause;
 	if (o->model.proxy[0] && fault_is_refusal(v.fault))
 		v.fault = FAULT_TARGET;
-	if (model_is_node_port(&o->model.port_map) &&
-	    (v.fault == FAULT_SILENT || v.fault == FAULT_BLOCKED))
+	if (model_is_node_port(&o->model.port_map) && needs_socket(v.fault, f.port))
 		v.fault = FAULT_NODE_PORT;
 	h.fault = (uint8_t)v.fault;
 	h.comparison.is_faulty = v.cause == MODEL_CAUSE_SIGNAL || v.cause == MODEL_CAUSE_SILENT;
