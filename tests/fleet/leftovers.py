@@ -32,7 +32,8 @@ def _unnoticed(case, backend):
 
     During a fault, a repeated SYN can reach two backends, and one can reset the client.
     """
-    if not case.has("vanish=yes") and not any(f.hops for f in case.victims.values()):
+    had_fault = case.service.outages or any(f.hops for f in case.victims.values())
+    if not case.has("vanish=yes") and not had_fault:
         return 0
     script = "ss -Htn state established 'sport = :{port}'"
     return len(backend.shell(APP, script).splitlines())

@@ -271,6 +271,9 @@ class Oracle:
             samples = case.lab.observer.since(case.began, until)
             yield from describe(samples, self._is_unexpected)
         for backend in set(self.working) - set(self.misjudged):
+            # An upgrade restarts the relay, which refuses its clients meanwhile.
+            if self.has("place=proxy") and backend.node.name in case.mesh.upgraded:
+                continue
             event = f"backend_ejected backend={backend.address}"
             yield from case.mesh.log_lines(event)[:1]
 
