@@ -159,7 +159,7 @@ static void warn(const struct kube_service *s, struct judging *v)
 	explain_missing(v);
 	if (s->reason)
 		explain(&v->result.status, s->reason,
-			"%.130s; the backends keep their settings, and no new ones are added",
+			"the backends keep their settings, and no new ones are added: %.130s",
 			s->message);
 	if (!s->health_port)
 		explain(&v->result.status, "ClientAddressHidden",
@@ -186,7 +186,8 @@ struct kube_verdict kube_service_judge(const struct kube_service *s, const json_
 
 	if (s->has_left)
 		return v.result;
-	if (!s->entry_count)
+	/* A wrong annotation adds no backend, so only a Service that has some can be served. */
+	if (!s->entry_count || (s->reason && !was_served))
 		explain(status, s->reason, "%s", s->message);
 	for (size_t i = 0; i < s->entry_count; i++)
 		judge_entry(s, &s->entry[i], mesh, &v);
