@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "edge/base/array.h"
+#include "edge/model/share.h"
 
 #define SLICE_KEY_MAX 320
 #define PODS_PER_WEIGHT 10  /* so many pods have the weight that the Service declares */
@@ -17,12 +18,16 @@ enum readiness { PRESENT, SERVING, READY };
 struct pod {
 	struct ip_addr addr;
 	uint8_t readiness;
-	struct kube_known *of; /* only while they are counted */
+	/* Only while they are counted. */
+	uint32_t ports;
+	struct kube_known *of;
 };
 
 struct kube_slice {
 	char key[SLICE_KEY_MAX], service[KUBE_KEY_MAX];
 	bool is_listed;
+	bool are_ports_known;
+	uint32_t port_count, port_id[MODEL_PORTS_MAX];
 	UT_hash_handle hh;
 	size_t count;
 	struct pod endpoint[];
@@ -63,6 +68,7 @@ static void judge(struct kube_cluster *c, struct kube_known *k)
 	}
 	c->has_changed |=
 		memcmp(wanted.is_excluded, k->wanted.is_excluded, sizeof(wanted.is_excluded)) != 0;
+	c->has_changed |= wanted.published_ports != k->wanted.published_ports;
 	k->wanted = wanted;
 	c->round_ms = 0;
 }
@@ -110,6 +116,7 @@ static int put_service(struct kube_cluster *c, const json_t *object, bool is_del
 		c->needs_count = true;
 	}
 	c->has_changed |= !has_same_entries(&k->service, &s);
+	c->needs_count |= memcmp(k->service.port_id, s.port_id, sizeof(s.port_id)) != 0;
 	for (size_t i = 0; i < s.entry_count; i++)
 		c->needs_mesh |= !json_object_get(c->mesh, s.entry[i].service);
 	free(k->service.entry);
@@ -167,6 +174,14 @@ static bool read_endpoint(const struct kube_cluster *c, const json_t *endpoint,
 			 &ret_endpoint->addr);
 }
 
+/* A slice omits each port whose targetPort is a name that its pods do not declare. */
+static void read_slice_ports(struct kube_slice *s, const json_t *ports)
+{
+	s->are_ports_known = ports && json_array_size(ports) <= MODEL_PORTS_MAX;
+	for (size_t i = 0; s->are_ports_known && i < json_array_size(ports); i++)
+		s->port_id[s->port_count++] = kube_port_id(json_array_get(ports, i));
+}
+
 static int put_slice(struct kube_cluster *c, const json_t *object, bool is_deleted, struct err *e)
 {
 	const json_t *metadata = json_object_get(object, "metadata"),
@@ -199,6 +214,7 @@ static int put_slice(struct kube_cluster *c, const json_t *object, bool is_delet
 	memcpy(s->key, key, sizeof(key));
 	memcpy(s->service, service, sizeof(service));
 	s->is_listed = true;
+	read_slice_ports(s, json_object_get(object, "ports"));
 	json_array_foreach(endpoints, i, one) s->count +=
 		read_endpoint(c, one, &s->endpoint[s->count]);
 	HASH_ADD_STR(c->slices, key, s);
@@ -259,6 +275,18 @@ static int compare_endpoints(const void *x, const void *y)
 	return strcmp(a->of->service.key, b->of->service.key) ?: memcmp(&a->addr, &b->addr, sizeof(a->addr)) ?: b->readiness - a->readiness;
 }
 
+/* A bit for each of the Service's ports that the slice has. */
+static uint32_t ports_of(const struct kube_slice *s, const struct kube_service *service)
+{
+	uint32_t ports = s->are_ports_known ? 0 : UINT32_MAX;
+
+	for (size_t i = 0; i < s->port_count; i++)
+		for (size_t k = 0; k < MODEL_PORTS_MAX; k++)
+			if (s->port_id[i] == service->port_id[k])
+				ports |= 1U << k;
+	return ports;
+}
+
 /* Without memory, the counts stay as they are, and `needs_count` stays set. */
 void kube_cluster_count(struct kube_cluster *c)
 {
@@ -269,18 +297,21 @@ void kube_cluster_count(struct kube_cluster *c)
 		return;
 	for (const struct kube_slice *s = c->slices; s; s = s->hh.next) {
 		struct kube_known *of = kube_cluster_find(c, s->service);
+		uint32_t ports = of ? ports_of(s, &of->service) : 0;
 
 		for (size_t i = 0; of && i < s->count; i++)
-			all[count++] =
-				(struct pod){s->endpoint[i].addr, s->endpoint[i].readiness, of};
+			all[count++] = (struct pod){s->endpoint[i].addr, s->endpoint[i].readiness,
+						    ports, of};
 	}
 	qsort(all, count, sizeof(*all), compare_endpoints);
 	for (struct kube_known *k = c->services; k; k = k->hh.next)
 		for (struct kube_pods *p = k->pods; p < k->pods + KUBE_FAMILIES; p++)
-			p->all = p->ready = p->serving = 0;
+			p->all = p->ready = p->serving = p->ports = 0;
 	for (const struct pod *at = all; at < all + count; at++) {
 		struct kube_pods *p = &at->of->pods[!ip_is_v4(&at->addr)];
 
+		if (at->readiness == READY)
+			p->ports |= at->ports;
 		if (at > all && at[-1].of == at->of && ip_equal(&at[-1].addr, &at->addr))
 			continue;
 		p->all++;
@@ -349,6 +380,23 @@ bool kube_proxy_is_late(const struct kube_pods *p)
 	return p->ready && !p->is_confirmed && p->asked_ms > p->ready_ms + PROXY_LATE_MS;
 }
 
+/* kube-proxy drops the packets for such a port. With the policy Cluster, another node may serve it. */
+static int add_missing_port(struct listing *l, const struct kube_known *k)
+{
+	uint32_t missing = k->wanted.published_ports & ~(k->pods[0].ports | k->pods[1].ports);
+	const struct model_port_pair *port;
+	char text[CONTAINER_TEXT_MAX];
+
+	if (!missing || !k->service.health_port || (!k->pods[0].ready && !k->pods[1].ready))
+		return 0;
+	port = &k->service.ports.pair[__builtin_ctz(missing)];
+	snprintf(text, sizeof(text),
+		 "no ready pod on this node has the targetPort of %s/%u; check the names of the "
+		 "containers' ports",
+		 model_proto_text((uint8_t)port->l4_proto), port->from);
+	return add_problem(l, k, text);
+}
+
 static int add_backends(struct listing *l, const struct kube_known *k, size_t family,
 			const struct ip_addr *address)
 {
@@ -373,6 +421,8 @@ static int add_service(struct listing *l, const struct kube_known *k,
 {
 	if (k->wanted.is_problem && add_problem(l, k, k->wanted.status.message))
 		return -ENOMEM;
+	if (add_missing_port(l, k))
+		return -ENOMEM;
 	if ((kube_proxy_is_late(&k->pods[0]) || kube_proxy_is_late(&k->pods[1])) &&
 	    add_problem(l, k,
 			"kube-proxy does not serve its ready pods; check kube-proxy, its "
@@ -396,7 +446,7 @@ static int add_service(struct listing *l, const struct kube_known *k,
 int kube_cluster_report(const struct kube_cluster *c, const struct ip_addr address[KUBE_FAMILIES],
 			struct container_report *ret_report)
 {
-	const size_t most_of_service = 3 + KUBE_FAMILIES * LABELS_SERVICES_MAX;
+	const size_t most_of_service = 4 + KUBE_FAMILIES * LABELS_SERVICES_MAX;
 	struct listing l = {ret_report, 0};
 	int rc = 0;
 

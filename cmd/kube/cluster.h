@@ -17,8 +17,9 @@ enum kube_kind { KUBE_SERVICES, KUBE_SLICES, KUBE_KINDS };
 /* A Service's endpoints on this node, in one family. */
 struct kube_pods {
 	uint32_t all, ready, serving; /* serving: they are terminating, but still answer */
-	bool is_confirmed;	      /* kube-proxy has served the ready ones */
-	uint64_t ready_ms, asked_ms;  /* while it has not: since when, and its last refusal */
+	uint32_t ports;	   /* a bit for each of the Service's ports that a ready one has */
+	bool is_confirmed; /* kube-proxy has served the ready ones */
+	uint64_t ready_ms, asked_ms; /* while it has not: since when, and its last refusal */
 };
 
 struct kube_known {

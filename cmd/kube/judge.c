@@ -10,8 +10,7 @@
 
 struct judging {
 	struct kube_verdict result;
-	bool is_reachable;	       /* through one of its edge services */
-	bool is_used[MODEL_PORTS_MAX]; /* by the Service's port */
+	bool is_reachable; /* through one of its edge services */
 	const char *joined,
 		*missing; /* one of its edge services that exists, and one that does not */
 };
@@ -116,8 +115,9 @@ static bool judge_ports(const struct container_entry *en, const json_t *service,
 			"annotation edge.ports: service %s has none of these ports", en->service);
 	for (const struct model_port *p = taken.port; p < taken.port + taken.count; p++)
 		for (size_t k = 0; k < MODEL_PORTS_MAX; k++)
-			v->is_used[k] |= en->port_map.pair[k].from == p->ports.lo &&
-					 en->port_map.pair[k].l4_proto == p->l4_proto;
+			if (en->port_map.pair[k].from == p->ports.lo &&
+			    en->port_map.pair[k].l4_proto == p->l4_proto)
+				v->result.published_ports |= 1U << k;
 	return en->is_kept || (taken.count && !taken.lacking.l4_proto);
 }
 
@@ -167,7 +167,7 @@ static void warn(const struct kube_service *s, struct judging *v)
 			"after edgekube; "
 			"set externalTrafficPolicy: Local");
 	for (size_t i = 0; i < MODEL_PORTS_MAX && s->ports.pair[i].from; i++)
-		if (!v->is_used[i])
+		if (!(v->result.published_ports & 1U << i))
 			explain(&v->result.status, "PortNotPublished",
 				"%s/%u is not published, because service %s lacks it%s",
 				model_proto_text((uint8_t)s->ports.pair[i].l4_proto),

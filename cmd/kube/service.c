@@ -41,6 +41,13 @@ const char *kube_text(const json_t *object, ...)
 	return json_string_value(object) ?: "";
 }
 
+uint32_t kube_port_id(const json_t *port)
+{
+	const char *name = kube_text(port, "name", NULL);
+
+	return hash32(name, strlen(name));
+}
+
 /* 0 if the number is missing or out of range. */
 static uint64_t number(const json_t *object, const char *key, double max)
 {
@@ -81,6 +88,7 @@ static void read_ports(struct kube_service *s, const json_t *ports)
 		const char *protocol = kube_text(port, "protocol", NULL);
 		struct model_port_pair *p = &s->ports.pair[i];
 
+		s->port_id[i] = kube_port_id(port);
 		p->from = (uint16_t)number(port, "port", UINT16_MAX);
 		p->to = (uint16_t)number(port, "nodePort", UINT16_MAX);
 		p->l4_proto = strcmp(protocol, "UDP") ? IPPROTO_TCP : IPPROTO_UDP;

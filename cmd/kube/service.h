@@ -28,6 +28,7 @@ struct kube_verdict {
 	struct kube_status status;	       /* that the Service should have */
 	bool is_problem;		       /* `edgectl status` shows its message too */
 	bool is_excluded[LABELS_SERVICES_MAX]; /* by the entry: its backends must go */
+	uint32_t published_ports;	       /* a bit for each of the Service's ports */
 };
 
 struct kube_service {
@@ -37,7 +38,8 @@ struct kube_service {
 	bool has_left;		     /* it has no class any more, but still has edge's condition */
 	struct ip_addr wanted_ip;    /* loadBalancerIP; zero = any */
 	struct model_port_map ports; /* with their node ports */
-	struct container_entry *entry; /* one for each edge service, without addresses */
+	uint32_t port_id[MODEL_PORTS_MAX]; /* of each of them */
+	struct container_entry *entry;	   /* one for each edge service, without addresses */
 	size_t entry_count;
 	const char *reason; /* why it cannot be served as declared, or NULL */
 	char message[CONTAINER_TEXT_MAX];
@@ -48,6 +50,8 @@ struct kube_service {
 bool kube_key(const char *namespace, const char *name, char ret_key[KUBE_KEY_MAX]);
 /* The text at a path of keys, which ends with NULL. "" if there is none. */
 const char *kube_text(const json_t *object, ...) __attribute__((sentinel));
+/* A hash of the name that a port has both in its Service and in the EndpointSlices. */
+uint32_t kube_port_id(const json_t *port);
 
 /* The caller frees ret_service->entry. A Service with only a wrong setting keeps its entries, marked is_kept.
  * -ENOENT: it is not of the configured class | -EBADMSG | -ENOMEM */

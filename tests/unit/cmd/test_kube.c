@@ -261,6 +261,41 @@ static void test_pods_when_kube_proxy_keeps_refusing_then_a_problem(void **state
 	kube_cluster_free(&c);
 }
 
+static void test_pods_when_they_lack_a_published_port_then_a_problem(void **state)
+{
+	static const struct {
+		const char *ports, *pod;
+		bool is_problem;
+	} row[] = {
+		{"[{'name':'http'}]", POD(1, ""), false},
+		{"[{'name':'metrics'}]", POD(1, ""), true},
+		{"null", POD(1, ""), true},
+		{"null", POD(1, LEAVING), false},
+	};
+	const struct ip_addr address[KUBE_FAMILIES] = {
+		ip_from_bytes(AF_INET, (const uint8_t[]){10, 0, 0, 5})};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(row); i++) {
+		struct kube_cluster c =
+			begin("", ",'ports':[{'name':'metrics','port':81,'nodePort':30081},"
+				  "{'name':'http','port':80,'nodePort':30080}]");
+		struct container_report report = {0};
+
+		put(&c, KUBE_SLICES,
+		    parse("{'metadata':{'namespace':'shop','name':'a','labels':{"
+			  "'kubernetes.io/service-name':'web'}},'ports':%s,'endpoints':[%s]}",
+			  row[i].ports, row[i].pod));
+		kube_cluster_count(&c);
+		assert_int_equal(kube_cluster_report(&c, address, &report), 0);
+		assert_int_equal(report.count, 1 + row[i].is_problem);
+		if (row[i].is_problem)
+			assert_non_null(strstr(report.entry[0].problem, "targetPort of tcp/80"));
+		free(report.entry);
+		kube_cluster_free(&c);
+	}
+}
+
 static void test_list_when_it_ends_then_what_it_lacks_is_gone(void **state)
 {
 	struct kube_cluster c = begin("", "");
@@ -311,6 +346,7 @@ int main(void)
 		cmocka_unit_test(test_service_when_of_another_class_or_type_then_ignored),
 		cmocka_unit_test(test_pods_when_in_two_slices_then_weight_and_state),
 		cmocka_unit_test(test_pods_when_kube_proxy_keeps_refusing_then_a_problem),
+		cmocka_unit_test(test_pods_when_they_lack_a_published_port_then_a_problem),
 		cmocka_unit_test(test_list_when_it_ends_then_what_it_lacks_is_gone),
 		cmocka_unit_test(
 			test_ports_when_one_number_has_two_protocols_then_each_has_its_node_port),
