@@ -107,6 +107,8 @@ static void put_why(const struct own_backend *o, const struct verdict_facts *f,
 	}
 	if (h->fault == FAULT_PROCESS_GONE)
 		text = o->watch_text;
+	else if (h->fault == FAULT_UNHEALTHY && model_is_node_port(&o->model.port_map))
+		text = "its node has no ready pod";
 	else if (h->fault == FAULT_NO_WAY && o->proxy_error)
 		text = "edgeproxy is not running, or cannot open its ports";
 	else if (!text || fault_is_of_port(h->fault))

@@ -224,6 +224,10 @@ static void update_node_ports(struct sync *s, struct own_backend *o,
 	b.port_map = declared->port_map;
 	b.container.is_stopping = pods->container.is_stopping;
 	b.intake.is_terminating = pods->intake.is_terminating;
+	/* Without a serving pod, kube-proxy also drops open UDP flows. Only a failure moves them. */
+	b.container.health = b.container.is_stopping && !b.intake.is_terminating
+				     ? MODEL_CONTAINER_UNHEALTHY
+				     : MODEL_CONTAINER_HEALTHY;
 	b.is_draining = b.container.is_stopping == before.container.is_stopping
 				? before.is_draining
 				: b.container.is_stopping;
@@ -241,6 +245,8 @@ static void update_node_ports(struct sync *s, struct own_backend *o,
 	if (put_record(o)) { /* the next report tries again */
 		agent_own_change(o, &before);
 		s->refused++;
+	} else if (b.container.health != before.container.health) {
+		agent_health_update(o, uv_hrtime());
 	}
 }
 

@@ -7,6 +7,7 @@
 #include "edge/agent/problems/problems.h"
 #include "edge/base/duration.h"
 #include "edge/model/fault.h"
+#include "edge/model/ports.h"
 #include "edge/route/problems.h"
 #include "gossip/crypto/keyring.h"
 
@@ -118,6 +119,18 @@ static void add_shortlist(const struct mesh_facts *f, const struct shortlist *s,
 	p->left_out += s->count - listed;
 }
 
+/* Every rolling update leaves some nodes without a ready pod. */
+static bool is_drained_node_port(const struct route_backend *b)
+{
+	struct model_backend model;
+
+	if (!b->backend.is_draining || b->backend.intake.is_terminating)
+		return false;
+	model = route_backend_model(b);
+	/* The view has no ports of a summarized backend. Its own region reports it if need be. */
+	return b->value ? model_is_node_port(&model.port_map) : model.is_portless;
+}
+
 static void add_backends(const struct mesh_facts *f, struct problem_list *p)
 {
 	struct shortlist failing = {0}, silent = {0}, unchecked = {0};
@@ -126,7 +139,8 @@ static void add_backends(const struct mesh_facts *f, struct problem_list *p)
 	for (size_t i = 0; i < v->backend_count; i++) {
 		const struct agent_health_brief *brief = &f->health[i];
 
-		if (route_node_has_vanished(&v->node[v->backend[i].node_idx]))
+		if (route_node_has_vanished(&v->node[v->backend[i].node_idx]) ||
+		    is_drained_node_port(&v->backend[i]))
 			continue;
 		if (brief->cause == MODEL_CAUSE_STALE && v->backend[i].backend.is_checked)
 			shortlist_insert(&unchecked, v, i);

@@ -41,6 +41,10 @@ ok '... and ends the problem' soon reports ''
 
 pods false
 soon backend_is fra-1 is_draining true
+ok 'unready pods fail their backend, so that its UDP flows move' soon backend_is nyc-1 health failing
+for node in fra-1 nyc-1; do
+	ok "... which is no problem on $node" reports_no_problem $node 'test("is failing")'
+done
 ok 'a backend with unready pods can be drained' lab_ctl fra-1 backend drain "$BACKEND" --force
 pods empty
 ok 'it goes with its last pod' soon backend_is fra-1 spec ''
