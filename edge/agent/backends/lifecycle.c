@@ -130,6 +130,8 @@ void agent_own_change(struct own_backend *o, const struct model_backend *b)
 	if (!is_other)
 		return;
 	agent_check_stop(o);
+	if (is_other_watch)
+		agent_node_ports_untie(o);
 	o->is_process_gone &= !is_other_watch;
 	agent_check_start(o);
 	if (o->check) /* the published text is that of the former check */

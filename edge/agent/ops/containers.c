@@ -67,10 +67,20 @@ static struct own_backend *holder_of(const struct agent *a, const struct model_b
 	return model_backend_key(b, key) ? NULL : agent_own_find(a, key);
 }
 
+/* A Service remains the same when its externalTrafficPolicy adds or removes the port in its watch. */
+static const char *identity_of(const char *watch)
+{
+	size_t len = strlen(NODE_PORTS_WATCH);
+
+	return strncmp(watch, NODE_PORTS_WATCH, len) ? watch
+						     : watch + len + strcspn(watch + len, ":");
+}
+
 /* The labels of a container never change while it runs, so its process identifies them. */
 static bool is_same_process(const struct own_backend *o, const struct model_backend *b)
 {
-	return o->model.container.engine && !strcmp(o->model.watch, b->watch);
+	return o->model.container.engine &&
+	       !strcmp(identity_of(o->model.watch), identity_of(b->watch));
 }
 
 /* A container may need its own connections to become ready. It therefore gets its backends at once, which fail until then. */
@@ -222,6 +232,7 @@ static void update_node_ports(struct sync *s, struct own_backend *o,
 
 	s->is_wanted[DP_TOKEN_SLOT(before.token)] = true;
 	b.port_map = declared->port_map;
+	memcpy(b.watch, declared->watch, sizeof(b.watch));
 	b.container.is_stopping = pods->container.is_stopping;
 	b.intake.is_terminating = pods->intake.is_terminating;
 	/* Without a serving pod, kube-proxy also drops open UDP flows. Only a failure moves them. */
@@ -307,7 +318,8 @@ static int compare_dormant(const void *x, const void *y)
 
 	if (a->family != b->family)
 		return a->family < b->family ? -1 : 1;
-	return strcmp(a->watch, b->watch) ?: strcmp(a->service, b->service);
+	return strcmp(identity_of(a->watch), identity_of(b->watch))
+		       ?: strcmp(a->service, b->service);
 }
 
 /* Backends outlive their service, so that an undo finds their connections open. Their names depend on the service, so they are

@@ -58,4 +58,8 @@ change service set web hash=5tuple >/dev/null
 ok 'a hash that ends the affinity is reported' soon reports '*needs the policy hash=source*'
 ok '... and the backend stays in use' backend_is fra-1 is_usable true
 ok 'a port that the Service lacks is refused' like "$(change service set web --add-port tcp/22)" '*protect=on refuses*lacks tcp/22*'
+
+send services '{spec: {type: "LoadBalancer", loadBalancerClass: "edge", externalTrafficPolicy: "Local", healthCheckNodePort: 31000,
+	ports: [{port: 80, nodePort: 30080}]}}'
+ok 'a backend outlasts a change of externalTrafficPolicy' soon backend_is fra-1 'watch[:14]' service:31000:
 tap_end
