@@ -314,6 +314,7 @@ void kube_cluster_count(struct kube_cluster *c)
 			p->ports |= at->ports;
 		if (at > all && at[-1].of == at->of && ip_equal(&at[-1].addr, &at->addr))
 			continue;
+		at->of->is_vacant = false;
 		p->all++;
 		p->ready += at->readiness == READY;
 		p->serving += at->readiness == SERVING;
@@ -325,6 +326,19 @@ void kube_cluster_count(struct kube_cluster *c)
 	free(all);
 	c->needs_count = false;
 	c->has_changed = true;
+}
+
+static bool has_pods(const struct kube_known *k)
+{
+	return k->pods[0].all || k->pods[1].all;
+}
+
+void kube_cluster_vacate(struct kube_cluster *c)
+{
+	for (struct kube_known *k = c->services; k; k = k->hh.next) {
+		c->has_changed |= !k->is_vacant && !has_pods(k);
+		k->is_vacant = !has_pods(k);
+	}
 }
 
 /* ---- the report */
@@ -355,6 +369,7 @@ static void fill_entry(struct container_entry *en, const struct kube_pods *p)
 	en->settings.weight = (uint16_t)MIN(weight, MODEL_WEIGHT_MAX);
 	en->settings.intake.is_terminating = !p->ready && p->serving;
 	en->container.is_stopping = !p->ready;
+	en->has_no_pods = !p->all;
 	en->is_waiting = !p->is_confirmed;
 }
 
@@ -419,7 +434,7 @@ static int add_backends(struct listing *l, const struct kube_known *k, size_t fa
 static int add_service(struct listing *l, const struct kube_known *k,
 		       const struct ip_addr address[KUBE_FAMILIES])
 {
-	if (k->wanted.is_problem && add_problem(l, k, k->wanted.status.message))
+	if (has_pods(k) && k->wanted.is_problem && add_problem(l, k, k->wanted.status.message))
 		return -ENOMEM;
 	if (add_missing_port(l, k))
 		return -ENOMEM;
@@ -431,9 +446,9 @@ static int add_service(struct listing *l, const struct kube_known *k,
 	for (size_t family = 0; family < KUBE_FAMILIES; family++) {
 		bool has_address = !ip_is_zero(&address[family]);
 
-		if (!k->pods[family].all || !k->service.has_family[family])
+		if (!k->service.has_family[family])
 			continue;
-		if (!has_address && has_ingress(&k->wanted.status, family))
+		if (!has_address && k->pods[family].all && has_ingress(&k->wanted.status, family))
 			return add_problem(l, k,
 					   "this node has no address of the Service's family; set "
 					   "[kubernetes] address");
@@ -451,12 +466,17 @@ int kube_cluster_report(const struct kube_cluster *c, const struct ip_addr addre
 	int rc = 0;
 
 	for (const struct kube_known *k = c->services; k && !rc; k = k->hh.next) {
-		if (k->service.has_left || (!k->pods[0].all && !k->pods[1].all))
+		if (k->service.has_left || !has_pods(k))
 			continue;
 		if (ret_report->count + most_of_service >= CONTAINER_ENTRIES_MAX)
 			return add_problem(&l, k,
 					   "this node has pods of more Services than it can serve");
 		rc = add_service(&l, k, address);
 	}
+	/* A pod that leaves its Service keeps its connections. These entries get the remaining room. */
+	for (const struct kube_known *k = c->services; k && !rc; k = k->hh.next)
+		if (!has_pods(k) && !k->is_vacant &&
+		    ret_report->count + most_of_service < CONTAINER_ENTRIES_MAX)
+			rc = add_service(&l, k, address);
 	return rc;
 }

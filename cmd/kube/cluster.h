@@ -27,6 +27,7 @@ struct kube_known {
 	struct kube_verdict wanted;
 	struct kube_pods pods[KUBE_FAMILIES];
 	bool is_listed;
+	bool is_vacant; /* it has neither pods nor backends here */
 	/* For cmd/kube/publish.c. */
 	uint64_t write_ms, pause_ms; /* when the status is written; 0 = it is right */
 	uint64_t event_ms;	     /* when its warning is repeated */
@@ -59,9 +60,11 @@ void kube_cluster_set_mesh(struct kube_cluster *c, const json_t *service_list);
 void kube_cluster_count(struct kube_cluster *c); /* updates the `pods` */
 struct kube_known *kube_cluster_find(const struct kube_cluster *c, const char *key);
 void kube_cluster_free(struct kube_cluster *c);
+/* edged has no backend left for the Services that were reported without pods. */
+void kube_cluster_vacate(struct kube_cluster *c);
 
 bool kube_proxy_is_late(const struct kube_pods *p); /* the report then has a problem */
-/* One entry for each Service with pods here, edge service and family. The caller frees ret_report->entry. -ENOMEM */
+/* One entry for each Service that is not vacant, edge service and family. The caller frees ret_report->entry. -ENOMEM */
 int kube_cluster_report(const struct kube_cluster *c, const struct ip_addr address[KUBE_FAMILIES],
 			struct container_report *ret_report);
 

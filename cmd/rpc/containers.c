@@ -11,6 +11,7 @@
 
 #define REPORT_FIELDS 4
 #define KUBERNETES "kubernetes"
+#define POD_FIELDS ((size_t)2) /* precede the others in an entry from Kubernetes */
 #define FIXED_FIELDS                                                                               \
 	17 /* of an entry; its limits and switches follow in the order of their table */
 #define ENTRY_FIELDS                                                                               \
@@ -49,9 +50,11 @@ static void pack_entry(msgpack_packer *pk, const struct container_entry *en, boo
 	char check[MODEL_CHECK_TEXT_MAX];
 	size_t fields = count_fields(en);
 
-	msgpack_pack_array(pk, fields + is_kubernetes);
-	if (is_kubernetes)
+	msgpack_pack_array(pk, fields + POD_FIELDS * is_kubernetes);
+	if (is_kubernetes) {
 		pack_bool(pk, en->settings.intake.is_terminating);
+		pack_bool(pk, en->has_no_pods);
+	}
 	pack_text(pk, en->container.name);
 	msgpack_pack_uint8(pk, en->container.health);
 	pack_bool(pk, en->container.is_stopping);
@@ -145,8 +148,10 @@ static int read_entry(struct mp_reader *r, struct container_entry *en, bool is_k
 	struct err why;
 	size_t fields;
 
-	if (mp_read_array(r, UINT8_MAX, &fields) || fields < ENTRY_FIELDS + (size_t)is_kubernetes ||
+	if (mp_read_array(r, UINT8_MAX, &fields) ||
+	    fields < ENTRY_FIELDS + POD_FIELDS * is_kubernetes ||
 	    (is_kubernetes && mp_read_bool(r, &en->settings.intake.is_terminating)) ||
+	    (is_kubernetes && mp_read_bool(r, &en->has_no_pods)) ||
 	    read_printable(r, en->container.name, sizeof(en->container.name)) ||
 	    model_read_u8(r, MODEL_CONTAINER_STARTING, &en->container.health) ||
 	    mp_read_bool(r, &en->container.is_stopping) ||
@@ -162,7 +167,7 @@ static int read_entry(struct mp_reader *r, struct container_entry *en, bool is_k
 	    model_read_u16(r, UINT16_MAX, &en->settings.ports.hi) ||
 	    mp_read_text(r, check, sizeof(check)) ||
 	    model_check_parse(check[0] ? check : "none", &en->settings.check, &why) ||
-	    read_appended(r, fields - FIXED_FIELDS - is_kubernetes, &en->settings))
+	    read_appended(r, fields - FIXED_FIELDS - POD_FIELDS * is_kubernetes, &en->settings))
 		return -EBADMSG;
 	en->settings.declines_check = !check[0];
 	return en->container.name[0] && is_allowed(en, is_kubernetes) ? 0 : -EBADMSG;

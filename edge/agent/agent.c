@@ -228,6 +228,7 @@ static void on_health_timer(uv_timer_t *t)
 	agent_linger_tick(a);
 	agent_distant_tick(a);
 	agent_census_tick(a);
+	agent_census_find_vacant(a);
 	agent_read_expire(a);
 }
 

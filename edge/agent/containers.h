@@ -15,7 +15,8 @@
 #define AGENT_ENGINES_MAX 5				 /* those of edgelabels, and Kubernetes */
 #define AGENT_ENGINE_SILENT_MS (6 * CONTAINER_REPORT_MS) /* a report is forgotten after this time */
 
-/* ret_refused: the entries that a later report may add, if their service or bridge has appeared by then.
+/* ret_refused: the entries that a later report may add, if their service or bridge has appeared by then, and the backends
+ * without pods that a later report may remove.
  * ret_problems is valid until the loop runs again.
  * -EPERM: discovery is off in the configuration | -ENOSPC: too many engines | -ENOMEM */
 int agent_containers_report(struct agent *a, const struct container_report *report,

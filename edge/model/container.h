@@ -33,6 +33,7 @@ struct container_entry {
 	char problem[CONTAINER_TEXT_MAX]; /* "" = none */
 	bool is_kept;			  /* the backends that it already has stay */
 	bool is_waiting;		  /* it is not ready: it gets no new backend yet */
+	bool has_no_pods;		  /* its backend stays only while it has connections */
 	uint8_t stop_count;		  /* of the stop signals that it has received; wraps */
 	char service[MODEL_NAME_MAX];
 	struct ip_addr addr[2]; /* IPv4 and IPv6; zero = none, model_placeholder = the host's */

@@ -80,6 +80,18 @@ ok 'tcp/7 and udp/7 have their own node ports' soon eval 'web client $VIP:7 / &&
 load_stop changes
 ok 'these changes have lost nothing' load_lost_nothing changes
 
+select_part() { kc patch service web -p '{"spec": {"selector": {"part": '"$1"'}}}' >/dev/null; } # JSON
+select_part '"one"'
+soon served_has k1=10
+load_start selector $VIP:80 download
+select_part null
+soon served_has 'k1=10 k2=30'
+select_part '"three"'
+soon served_has k2=30
+load_stop selector
+ok 'pods that leave the Service finish their downloads' load_lost_nothing selector
+select_part null
+
 # ---- refusals
 on edge edgectl service add other --vip 198.51.100.81 --port tcp/80 >/dev/null
 kc create namespace shop >/dev/null

@@ -48,6 +48,8 @@ struct own_backend {
 	struct watch *watch;
 	struct node_port_tie *tie; /* node_ports.c; or NULL */
 	bool are_ports_doubted;	   /* node_ports.c: kube-proxy may have given them away */
+	uint64_t no_pods_ms;	   /* since when its Service has no pod here; or 0 */
+	bool is_vacant;		   /* a count after that time has found no connection */
 	bool is_process_gone;
 	int proxy_error;     /* why edgeproxy lacks its ports; -ENOTCONN: it is not running */
 	char watch_text[64]; /* why */

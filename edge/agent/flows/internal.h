@@ -87,7 +87,8 @@ struct flows_state {
 /* ---- reply.c: this node's side of a query */
 #define HEARD_PREFIX "heard/" /* with a node id, in place of a drain: is that node up? */
 void agent_census_close(struct agent *a);
-void agent_census_tick(struct agent *a); /* frees a list that nobody asks for */
+void agent_census_tick(struct agent *a);	/* frees a list that nobody asks for */
+void agent_census_find_vacant(struct agent *a); /* among the backends without pods */
 /* Replies at once. If the last walk through the flow table is too old, it starts one and the reply is "pending". */
 void agent_flows_reply(struct agent *a, const struct node_id *asker,
 		       const struct flow_message *query, struct flow_message *ret_reply);

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "edge/agent/flows/internal.h"
@@ -13,7 +14,8 @@
 
 /* After a walk the next one waits so many times its processor time: however often nodes ask, walks take a fifth of a core. */
 #define PAUSE_FACTOR 4
-#define KEEP_LIST_MS 5000 /* after the last query for a list */
+#define VACANT_AGE_MAX_MS 60000 /* between two walks for a backend without pods */
+#define KEEP_LIST_MS 5000	/* after the last query for a list */
 #define CUT_DELAY_MAX_MS                                                                           \
 	5000 /* to a later walk, too few of the flows before a change look recent */
 
@@ -183,6 +185,28 @@ static bool add_flows(const struct agent *a, const struct own_backend *o, uint32
 	sum->tcp += b->tcp;
 	sum->udp += b->udp;
 	return true;
+}
+
+/* The longer a backend has had no pods, the rarer are the walks for it. */
+void agent_census_find_vacant(struct agent *a)
+{
+	struct own_backend *o;
+
+	if (!a->cfg.has_kubernetes)
+		return;
+	TAILQ_FOREACH(o, &a->backends->own, link)
+	{
+		struct flow_count count = {.is_known = true};
+		uint64_t max_age_ms;
+
+		if (!o->no_pods_ms || o->is_vacant)
+			continue;
+		max_age_ms = MIN((agent_now_ms(a) - o->no_pods_ms) / 2, VACANT_AGE_MAX_MS);
+		if (add_flows(a, o, (uint32_t)max_age_ms, &count))
+			o->is_vacant = count.is_known && !count.tcp;
+		else
+			begin_walk(a);
+	}
 }
 
 /* ---- lists */

@@ -230,6 +230,11 @@ static void update_node_ports(struct sync *s, struct own_backend *o,
 		en->is_waiting && !en->container.is_stopping ? &before : declared;
 	int len;
 
+	o->no_pods_ms = en->has_no_pods ? o->no_pods_ms ?: agent_now_ms(s->a) : 0;
+	o->is_vacant &= en->has_no_pods;
+	if (o->is_vacant)
+		return;
+	s->refused += en->has_no_pods;
 	s->is_wanted[DP_TOKEN_SLOT(before.token)] = true;
 	b.port_map = declared->port_map;
 	memcpy(b.watch, declared->watch, sizeof(b.watch));

@@ -232,6 +232,7 @@ static void test_pods_when_in_two_slices_then_weight_and_state(void **state)
 		struct kube_cluster c = begin("", "");
 		struct container_entry en;
 
+		kube_cluster_vacate(&c);
 		put_slice(&c, "a", row[i].first);
 		put_slice(&c, "b", row[i].second);
 		en = reported(&c);
@@ -296,6 +297,22 @@ static void test_pods_when_they_lack_a_published_port_then_a_problem(void **stat
 	}
 }
 
+static void test_pods_when_the_last_leaves_then_reported_until_vacant(void **state)
+{
+	struct kube_cluster c = begin("", "");
+
+	(void)state;
+	assert_true(reported(&c).has_no_pods); /* edgekube may have restarted */
+	kube_cluster_vacate(&c);
+	put_slice(&c, "a", POD(1, ""));
+	assert_false(reported(&c).has_no_pods);
+	put_slice(&c, "a", "");
+	assert_true(reported(&c).has_no_pods && reported(&c).container.is_stopping);
+	kube_cluster_vacate(&c);
+	assert_string_equal(reported(&c).service, "");
+	kube_cluster_free(&c);
+}
+
 static void test_list_when_it_ends_then_what_it_lacks_is_gone(void **state)
 {
 	struct kube_cluster c = begin("", "");
@@ -347,6 +364,7 @@ int main(void)
 		cmocka_unit_test(test_pods_when_in_two_slices_then_weight_and_state),
 		cmocka_unit_test(test_pods_when_kube_proxy_keeps_refusing_then_a_problem),
 		cmocka_unit_test(test_pods_when_they_lack_a_published_port_then_a_problem),
+		cmocka_unit_test(test_pods_when_the_last_leaves_then_reported_until_vacant),
 		cmocka_unit_test(test_list_when_it_ends_then_what_it_lacks_is_gone),
 		cmocka_unit_test(
 			test_ports_when_one_number_has_two_protocols_then_each_has_its_node_port),
