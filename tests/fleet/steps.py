@@ -73,6 +73,13 @@ def mode(backend, name):
 
 
 @step
+def burst(backend, ports):
+    """The first client opens many flows at once, as a browser does for one page."""
+    backend.service.stream(ports, [1], 200, count=20)
+    yield
+
+
+@step
 def crash_loop(backend):
     """Each run of the application listens too briefly to be found hung."""
     is_repaired = threading.Event()
@@ -122,8 +129,7 @@ def removed(backend):
 @step
 def unready(backend):
     """kube-proxy drops new flows only after all nodes have had time to avoid them."""
-    if backend.service.has("hash=source"):  # Its clients must not stay together.
-        backend.failing.begin()
+    backend.failing.begin()  # Its UDP flows and pinned clients move.
     backend.pod.set_ready(False)
     backend.service.lab.observer.await_all(
         f"the drain of {backend.spec}",
