@@ -338,14 +338,18 @@ static struct verdict_finding measure(const struct verdict_port *p, const struct
 
 /* ---- the share of served flows */
 
+static bool is_check_answered(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	return p->l4_proto == IPPROTO_UDP && x->is_answer_due &&
+	       p->round.sign[DP_SIGN_PROBE_ANSWERED] && !x->is_selective;
+}
+
 static bool has_proven_shortfall(const struct verdict_port *p, const struct verdict_exam *x)
 {
 	const struct verdict_share *s = &p->share;
-	bool has_queue = s->is_slow || x->queued || x->drops;
+	bool has_queue = (s->is_slow && s->served) || x->queued || x->drops;
 	bool is_own_loss = verdict_share_is_own_loss(s) || p->proof.share;
 	bool retests_firewall = p->fault == FAULT_BLOCKED && p->trial_ms;
-	bool is_check_answered = p->l4_proto == IPPROTO_UDP && x->is_answer_due &&
-				 p->round.sign[DP_SIGN_PROBE_ANSWERED] && !x->is_selective;
 
 	/* Ejecting a backend that serves as many clients as it can would overload its siblings in turn. */
 	if (s->keeps_pace && !p->fault && (x->is_busy || x->queued))
@@ -354,7 +358,7 @@ static bool has_proven_shortfall(const struct verdict_port *p, const struct verd
 	    (is_own_loss ? x->is_busy && has_queue : x->is_busy || has_queue))
 		return false;
 	return verdict_is_below_siblings(p) ||
-	       (verdict_is_below_past(p) && (s->served || !is_check_answered));
+	       (verdict_is_below_past(p) && (s->served || !is_check_answered(p, x)));
 }
 
 static bool repeats_syn_acks(const struct verdict_port *p)
@@ -487,8 +491,8 @@ struct verdict_finding verdict_examine(const struct verdict_port *p, const struc
 	    p->round.sign[DP_SIGN_OPENED])
 		found.stop = x->is_guest ? container_stop(p, x) : unreplied(p, x);
 	found.is_shortfall = is_shortfall;
-	found.has_received =
-		!found.fault && p->silence.requests && x->socket == VERDICT_SOCKET_FOUND;
+	found.has_received = !found.fault && p->silence.requests &&
+			     (x->socket == VERDICT_SOCKET_FOUND || is_check_answered(p, x));
 	found.is_prompt = has_empty_queue(p, x);
 	return found;
 }

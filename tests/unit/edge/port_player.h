@@ -94,6 +94,12 @@ static void begin(unsigned traits)
 		serve(traits);
 }
 
+static inline void add_busy_sibling(void)
+{
+	port.sibling.count = port.sibling.share_count = 1;
+	port.sibling.share_sum = port.sibling.share_max = port.sibling.peer_share_max = 0.9f;
+}
+
 static void step(const struct scene *s, bool has_request)
 {
 	struct verdict_traffic t = {.asked_bytes = REQUEST_BYTES + !!(s->traits & GARBAGE)};

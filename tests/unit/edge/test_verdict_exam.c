@@ -2,12 +2,6 @@
 /* Single examinations of a port whose share of served flows has fallen: is it a fault, and at which hop? */
 #include "tests/unit/edge/port_player.h"
 
-static void add_busy_sibling(void)
-{
-	port.sibling.count = port.sibling.share_count = 1;
-	port.sibling.share_sum = port.sibling.share_max = port.sibling.peer_share_max = 0.9f;
-}
-
 static void test_a_partial_shortfall_does_not_hide_where_replies_stop(void **state)
 {
 	const struct verdict_exam no_route = {FOUND, .is_answer_due = true,
@@ -175,6 +169,13 @@ static void test_late_polls_do_not_prolong_a_failed_trial(void **state)
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
 	port.fault = FAULT_BLOCKED; /* load does not explain that */
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_BLOCKED);
+
+	/* A mute application serves nothing but those polls. */
+	exam.is_busy = false;
+	port.fault = FAULT_MUTE;
+	port.proof.share = port.share.served = 0;
+	port.share.may_have_polls = port.round.has_served = true;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_MUTE);
 }
 
 static void test_a_late_poll_does_not_show_that_replies_pass_again(void **state)
@@ -326,72 +327,6 @@ static void test_a_last_poll_amid_junk_is_not_lost_by_another_applications_error
 	}
 }
 
-static void test_the_flows_of_a_failed_sibling_do_not_count_as_added_junk(void **state)
-{
-	const struct verdict_flows more = {
-		.counts = {.asked = 5, .served = 1}, .witnesses = 5, .is_usual = true};
-
-	(void)state;
-	begin(UDP);
-	for (unsigned ms = 0; ms < 10000; ms += STEP_MS)
-		serve(0);
-	for (unsigned ms = 0; ms < 4000; ms += STEP_MS)
-		verdict_history_add(&history, &more, now_ms += STEP_MS);
-	verdict_compare(&port, now_ms);
-	assert_false(verdict_falls_short(&port));
-	port.sibling.legacy = 1;
-	verdict_compare(&port, now_ms);
-	assert_true(verdict_falls_short(&port));
-}
-
-static void test_one_burst_of_clients_does_not_set_the_expected_rate(void **state)
-{
-	(void)state;
-	begin(UDP | FRESH);
-	for (unsigned i = 0; i < 16; i++, now_ms += 1000) {
-		struct verdict_flows f = {.counts = {.served = i ? 1 : 6}};
-
-		f.counts.asked = i ? 200 : 6;
-		verdict_history_add(&history, &f, now_ms);
-	}
-	assert_false(verdict_history_judge(&history, 0, now_ms).is_loss);
-}
-
-static void test_a_comparison_is_not_prolonged_for_flows_that_reach_no_candidate(void **state)
-{
-	const struct scene scan = {.traits = UDP | STRANGER | REFUSES, .exam = {ABSENT}};
-
-	(void)state;
-	/* The peers in the region get the scan too. */
-	for (uint32_t peers = 0; peers < 2; peers++) {
-		begin(UDP | FRESH | OPTIONAL);
-		port.sibling.count = 1 + peers;
-		port.sibling.share_count = peers;
-		for (unsigned ms = 0; ms < 20000; ms += STEP_MS) {
-			step(&scan, true);
-			if (ms == 12000)
-				assert_true(verdict_wants_candidate(&port, now_ms));
-		}
-		assert_false(verdict_wants_candidate(&port, now_ms));
-	}
-}
-
-static void test_a_scan_of_an_unused_port_moves_no_pinned_client(void **state)
-{
-	struct verdict_traffic t = {.sign = {[DP_SIGN_OPENED] = 1, [DP_SIGN_REFUSED] = 1},
-				    .tally[DP_TALLY_ASKED] = 1};
-
-	(void)state;
-	begin(FRESH | OPTIONAL);
-	port.is_pinned = true;
-	port.sibling.count = 1;
-	for (t.clients.asked = 1; t.clients.asked < 40; t.clients.asked++) {
-		now_ms += STEP_MS;
-		verdict_port_observe(&port, &t, now_ms);
-		assert_false(verdict_wants_candidate(&port, now_ms));
-	}
-}
-
 static void test_the_rate_limit_of_icmp_errors_does_not_acquit_a_nat_rule(void **state)
 {
 	const struct scene stale = {.traits = UDP | ANSWERS_PROBES | NO_WAY, .exam = {FOUND}},
@@ -406,25 +341,6 @@ static void test_the_rate_limit_of_icmp_errors_does_not_acquit_a_nat_rule(void *
 		assert_int_equal(port.fault, FAULT_SILENT);
 		step(&limited, false);
 	}
-}
-
-static void test_a_known_client_amid_a_flood_witnesses_only_its_own_flow(void **state)
-{
-	(void)state;
-	begin(UDP);
-	for (uint16_t i = 1; i <= 20; i++) {
-		bool is_known = i % 8 == 0;
-		struct verdict_traffic t = {.asked = stranger, .asked_bytes = REQUEST_BYTES};
-
-		t.sign[DP_SIGN_OPENED] = t.sign[DP_SIGN_REQUEST] = 50;
-		t.tally[DP_TALLY_ASKED] = 50;
-		t.tally[DP_TALLY_SERVED] = t.sign[DP_SIGN_REPLY] = is_known;
-		t.clients.asked = is_known ? verdict_client_tag(&client) : i;
-		now_ms += STEP_MS;
-		verdict_port_observe(&port, &t, now_ms);
-	}
-	assert_true(port.share.has_fallen);
-	assert_false(port.share.is_witnessed);
 }
 
 static void test_the_first_long_polls_of_a_candidate_are_no_fault(void **state)
@@ -444,23 +360,6 @@ static void test_the_first_long_polls_of_a_candidate_are_no_fault(void **state)
 		step(&polls, ms % 1000 == 0 && ms < 3000);
 		assert_int_equal(port.fault, FAULT_NONE);
 	}
-}
-
-static void test_junk_is_compared_with_one_region_only(void **state)
-{
-	const struct verdict_traffic junk = {.tally[DP_TALLY_ASKED] = 4};
-
-	(void)state;
-	begin(UDP);
-	port.sibling = (struct verdict_sibling){
-		.count = 2, .share_count = 1, .share_sum = 0.2f, .share_max = 0.2f};
-	for (unsigned ms = 0; ms < 12000; ms += STEP_MS) {
-		serve(0);
-		verdict_port_observe(&port, &junk, now_ms);
-		if (ms == 5000)
-			assert_true(verdict_is_compared(&port, now_ms));
-	}
-	assert_false(verdict_is_compared(&port, now_ms));
 }
 
 static void test_late_polls_do_not_hide_that_only_syns_pass(void **state)
@@ -498,23 +397,6 @@ static void test_an_answer_to_another_address_does_not_overrule_the_clients(void
 	assert_true(verdict_examine(&port, &exam, now_ms).is_shortfall);
 	exam.is_selective = false;
 	assert_false(verdict_examine(&port, &exam, now_ms).is_shortfall);
-}
-
-static void test_a_reply_in_the_span_after_its_request_delays_no_fault(void **state)
-{
-	const struct verdict_flows request = {.counts.asked = 1, .witnesses = 1, .is_usual = true},
-				   reply = {.counts.served = 1};
-
-	(void)state;
-	begin(FRESH);
-	for (int i = 0; i < 5; i++, now_ms += 1000)
-		serve(0);
-	verdict_history_add(&history, &request, now_ms);
-	verdict_history_add(&history, &reply, now_ms += 500);
-	for (int i = 0; i < 4; i++)
-		verdict_history_add(&history, &request, now_ms += 1000);
-	verdict_compare(&port, now_ms + 1000);
-	assert_true(verdict_falls_short(&port));
 }
 
 static void test_lucky_siblings_do_not_make_a_run_of_long_polls_a_loss(void **state)
@@ -636,24 +518,6 @@ static void test_late_polls_do_not_make_a_pods_allow_list_a_partial_loss(void **
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
 }
 
-/* The siblings' shares are still those from before the junk. */
-static void test_earlier_long_polls_do_not_make_new_junk_a_lasting_loss(void **state)
-{
-	const struct scene poll = {.traits = UDP | STRANGER, .exam = {ARRIVES}};
-	struct verdict_traffic junk = {.tally[DP_TALLY_ASKED] = 3};
-
-	(void)state;
-	begin(UDP);
-	for (unsigned ms = 0; ms < 6000; ms += STEP_MS)
-		step(&poll, ms % 3000 == 1000);
-	add_busy_sibling();
-	for (junk.clients.asked = 1; junk.clients.asked <= 8; junk.clients.asked++) {
-		now_ms += STEP_MS;
-		verdict_port_observe(&port, &junk, now_ms);
-		assert_false(verdict_falls_short(&port));
-	}
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -665,8 +529,6 @@ int main(void)
 			test_a_busy_heir_that_serves_fewer_flows_than_before_is_not_overloaded),
 		cmocka_unit_test(test_a_full_sibling_may_hand_over_only_long_polls),
 		cmocka_unit_test(test_the_first_long_polls_of_a_candidate_are_no_fault),
-		cmocka_unit_test(test_junk_is_compared_with_one_region_only),
-		cmocka_unit_test(test_a_known_client_amid_a_flood_witnesses_only_its_own_flow),
 		cmocka_unit_test(test_the_rate_limit_of_icmp_errors_does_not_acquit_a_nat_rule),
 		cmocka_unit_test(test_a_partial_shortfall_does_not_hide_where_replies_stop),
 		cmocka_unit_test(
@@ -685,13 +547,8 @@ int main(void)
 		cmocka_unit_test(
 			test_an_earlier_examination_names_the_hop_of_a_host_without_requests),
 		cmocka_unit_test(test_send_errors_between_examinations_name_the_hop),
-		cmocka_unit_test(test_the_flows_of_a_failed_sibling_do_not_count_as_added_junk),
-		cmocka_unit_test(test_one_burst_of_clients_does_not_set_the_expected_rate),
-		cmocka_unit_test(
-			test_a_comparison_is_not_prolonged_for_flows_that_reach_no_candidate),
 		cmocka_unit_test(test_late_polls_do_not_hide_that_only_syns_pass),
 		cmocka_unit_test(test_an_answer_to_another_address_does_not_overrule_the_clients),
-		cmocka_unit_test(test_a_reply_in_the_span_after_its_request_delays_no_fault),
 		cmocka_unit_test(test_lucky_siblings_do_not_make_a_run_of_long_polls_a_loss),
 		cmocka_unit_test(test_an_unfinished_handshake_and_a_late_reply_end_no_stall),
 		cmocka_unit_test(test_one_waiting_datagram_of_many_is_no_stalled_queue),
@@ -699,8 +556,6 @@ int main(void)
 			test_an_allow_list_explains_the_shortfall_after_its_strangers_have_left),
 		cmocka_unit_test(test_only_an_unserved_flow_fails_a_trial_amid_a_hosts_send_errors),
 		cmocka_unit_test(test_late_polls_do_not_make_a_pods_allow_list_a_partial_loss),
-		cmocka_unit_test(test_a_scan_of_an_unused_port_moves_no_pinned_client),
-		cmocka_unit_test(test_earlier_long_polls_do_not_make_new_junk_a_lasting_loss),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
