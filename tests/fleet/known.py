@@ -38,9 +38,10 @@ KNOWN = [
         lambda case: case.has("protocol=udp flood=yes") and has_old_worker(case),
     ),
     Known(
-        "the last release may not translate a container's late reply after a VPN ends",
+        "the last release may not translate a container's late reply after a change",
         "promise 10: a reply from",
-        lambda case: case.has("fault=vpn-split protocol=udp app=polls")
+        lambda case: case.has("fault=vpn-split|container-gains-address")
+        and case.has("protocol=udp app=polls")
         and any(b.node.name in case.mesh.old for b in case.victims),
     ),
     Known(

@@ -260,6 +260,10 @@ static void exam_begin(struct own_backend *o, struct own_port *p, uint64_t now_m
 	if (r->l4_proto == IPPROTO_UDP && !r->share.served && !r->share.is_witnessed &&
 	    r->share.shortfall == VERDICT_SHARE_FELL)
 		add_source(x, &r->past.stranger);
+	/* Without replies or a visible socket, only the check's datagram shows which clients are admitted. */
+	if (r->l4_proto == IPPROTO_UDP && p->is_checked && !r->past.answered_ms &&
+	    x->socket != VERDICT_SOCKET_FOUND)
+		add_source(x, &r->silence.asker);
 	if (r->l4_proto == IPPROTO_UDP || verdict_port_knows(r, &r->silence.witness))
 		add_source(x, &r->silence.witness);
 	if (r->sibling.has_failed && !r->past.answered_ms)
@@ -304,6 +308,7 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	struct listener l;
 	struct verdict_exam facts = socket_facts(o, p, &l);
 	struct verdict_finding found;
+	bool has_lost_clients;
 
 	facts.route = reply_route(o, p);
 	facts.has_arrived = x->has_arrived || l.has_half_open;
@@ -335,8 +340,10 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	found.has_received &= !p->is_target_untried;
 	if (facts.is_answer_due && !r->round.sign[DP_SIGN_PROBE_SENT] && !found.fault)
 		agent_log("warn", "path_probe_lost", "backend=%s", o->key);
+	has_lost_clients = facts.admits_no_client && facts.socket != VERDICT_SOCKET_FOUND;
 	/* A one-way service serves no client, so this is how it learns an admitted address. */
-	if (!r->past.answered_ms && has_passed(p) && x->sent > 1 && !x->is_ack_sent)
+	if (!r->past.answered_ms && has_passed(p) && (x->sent > 1 || x->client_count) &&
+	    !x->is_ack_sent && !has_lost_clients)
 		verdict_port_admits(r, &x->source[x->sent - 1]);
 	if (!r->past.answered_ms && facts.is_guest && facts.udp_received &&
 	    (ip_is_zero(&r->past.known[0]) || (r->round.sign[DP_SIGN_REQUEST] && !facts.filtered)))

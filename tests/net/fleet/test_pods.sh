@@ -11,6 +11,7 @@ faults=(
 	'bridge-drop,check=tcp'
 	route-blackhole
 	'route-on-link,protocol=udp,check=request'
+	'rp-filter,protocol=udp,app=one-way,clients=one,check=request'
 	'vpn-split,family=6'
 	'pods-unready,hash=source,clients=one,app=long'
 	'guard-restores,app=long'
