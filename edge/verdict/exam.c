@@ -375,7 +375,7 @@ static enum fault partial_cause(const struct verdict_port *p, const struct verdi
 			      (p->silence.findings && p->silence.found == FAULT_REPLY_LOST);
 	bool has_got_nothing = x->socket == VERDICT_SOCKET_FOUND && !x->udp_received && !x->queued;
 
-	if (p->l4_proto == IPPROTO_TCP && has_lost_reply)
+	if ((p->l4_proto == IPPROTO_TCP || x->is_guest) && has_lost_reply)
 		return FAULT_REPLY_LOST;
 	if (p->l4_proto == IPPROTO_TCP && x->queued)
 		return FAULT_PARTIAL;

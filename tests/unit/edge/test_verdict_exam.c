@@ -8,6 +8,8 @@ static void test_a_partial_shortfall_does_not_hide_where_replies_stop(void **sta
 					      .route = FAULT_NO_ROUTE};
 	const struct verdict_exam sends = {FOUND, .is_guest = true, .udp_received = 3,
 					   .udp_sent = 1};
+	const struct verdict_exam checked = {SELECTIVE_GUEST, .is_answer_due = true,
+					     .udp_received = 9, .udp_sent = 9};
 	const struct verdict_share fallen = {.shortfall = VERDICT_SHARE_FELL,
 					     .asked = 31,
 					     .served = 2,
@@ -61,6 +63,11 @@ static void test_a_partial_shortfall_does_not_hide_where_replies_stop(void **sta
 		verdict_examine(&port, &(struct verdict_exam){FOUND, .is_guest = true}, now_ms)
 			.fault,
 		FAULT_BLOCKED);
+
+	/* Earlier examinations have seen a container lose the answers to its check. */
+	port.silence = (struct verdict_silence){.findings = 2, .found = FAULT_REPLY_LOST};
+	assert_int_equal(verdict_examine(&port, &checked, now_ms).fault, FAULT_REPLY_LOST);
+	port.silence = (struct verdict_silence){0};
 
 	/* Without a request, a container's counters cannot show its allow list. */
 	port.share = fallen;
