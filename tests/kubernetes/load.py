@@ -63,13 +63,16 @@ def repeat(target, kind):
 
 
 def main():
-    signal.signal(signal.SIGTERM, lambda *_: stopping.set())
+    # A signal that another thread takes would not wake a main thread in join().
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
     loops = [
         threading.Thread(target=repeat, args=(sys.argv[1], kind))
         for kind in sys.argv[2:]
     ]
     for loop in loops:
         loop.start()
+    signal.sigwait([signal.SIGTERM])
+    stopping.set()
     for loop in loops:
         loop.join()
 
