@@ -132,9 +132,9 @@ static bool needs_more_flows(const struct verdict_port *p)
 	if (s->has_fallen && s->is_loss && s->asked < FUTILE_FLOWS &&
 	    verdict_share_evidence(s, sibling_share(p)))
 		return true;
-	return has_untried_sibling(p) && p->sibling.share_max < SIBLING_SHARE_MIN &&
-	       (p->sibling.share_count && !may_be_unused(p) ? has_lost_clients(p)
-							    : s->asked < FUTILE_FLOWS);
+	return has_untried_sibling(p) && !may_be_unused(p) &&
+	       p->sibling.share_max < SIBLING_SHARE_MIN &&
+	       (p->sibling.share_count ? has_lost_clients(p) : s->asked < FUTILE_FLOWS);
 }
 
 static uint64_t fault_period_ms(const struct verdict_port *p)

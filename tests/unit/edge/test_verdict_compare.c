@@ -35,18 +35,19 @@ static void test_one_burst_of_clients_does_not_set_the_expected_rate(void **stat
 
 static void test_a_comparison_is_not_prolonged_for_flows_that_reach_no_candidate(void **state)
 {
+	const struct scene junk = {.traits = UDP | STRANGER, .exam = {ARRIVES}};
 	const struct scene scan = {.traits = UDP | STRANGER | REFUSES, .exam = {ABSENT}};
 
 	(void)state;
-	/* The peers in the region get the scan too. */
-	for (uint32_t peers = 0; peers < 2; peers++) {
+	for (int is_scan = 0; is_scan < 2; is_scan++) {
 		begin(UDP | FRESH | OPTIONAL);
-		port.sibling.count = 1 + peers;
-		port.sibling.share_count = peers;
+		port.sibling.count = 1;
 		for (unsigned ms = 0; ms < 20000; ms += STEP_MS) {
-			step(&scan, true);
-			if (ms == 12000)
+			step(is_scan ? &scan : &junk, true);
+			if (ms == 6000)
 				assert_true(verdict_wants_candidate(&port, now_ms));
+			if (ms == 12000)
+				assert_int_equal(verdict_wants_candidate(&port, now_ms), !is_scan);
 		}
 		assert_false(verdict_wants_candidate(&port, now_ms));
 	}
