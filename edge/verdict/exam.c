@@ -430,9 +430,13 @@ static bool is_filtering(const struct verdict_port *p, const struct verdict_exam
 /* Names the fault of a proven shortfall that the probes do not explain. FAULT_NONE: the clients are turned away on purpose, or it is too early to tell. */
 static enum fault shortfall_cause(const struct verdict_port *p, const struct verdict_exam *x)
 {
+	bool has_refused = p->past.refused_ms >= p->share.since_ms;
+	/* A socket behind a NAT rule seems absent until its first answer, but it refuses nobody. */
+	bool may_be_hidden = p->past.visibility == VERDICT_UNTESTED && !has_refused;
+
 	if (p->trial_ms && (p->proof.at_ms || (p->l4_proto == IPPROTO_UDP && !udp_requests(p, x))))
 		return p->fault;
-	if (is_absent(p, x) || (!is_single(p) && p->past.refused_ms >= p->share.since_ms))
+	if ((is_absent(p, x) && !may_be_hidden) || (!is_single(p) && has_refused))
 		return FAULT_NONE;
 	if (is_filtering(p, x) && !p->share.is_witnessed && p->past.replied_ms)
 		return FAULT_NONE;

@@ -41,6 +41,7 @@ static const struct scene scenes[] = {
 	 {FOUND}},
 	{"reads and ignores", FAULT_MUTE, UDP, {ARRIVES}},
 	{"ignores what its sibling answers", FAULT_MUTE, UDP | FRESH | SIBLING, {ARRIVES}},
+	{"likewise, in a pod", FAULT_SILENT, UDP | FRESH | SIBLING | NO_PROBES, {ABSENT}},
 	{"only SYNs pass", FAULT_BLOCKED, ACCEPTS | ANSWERS_PROBES | NO_ACKS, {FOUND}},
 	{"only SYNs pass to a server that greets",
 	 FAULT_BLOCKED,
