@@ -64,8 +64,9 @@ static __always_inline __u32 dp_pub_refusal(struct __sk_buff *skb, const struct 
 /* Names this node as the previous owner if it serves the packet's UDP flow. A worker that has an outdated entry for the flow asks only
  * the named node and the former owners in its own table. */
 /* Work: reads pkt; changes fwd_key, wrap. */
-__noinline int dp_pub_name_self(struct dp_work *w)
+__noinline int dp_pub_name_self(void)
 {
+	struct dp_work *w = dp_work_get();
 	struct dp_self *self = dp_self_get();
 	struct dp_flow_fwd *f;
 
@@ -90,7 +91,7 @@ static __always_inline enum dp_end dp_pub_remote(struct __sk_buff *skb, struct d
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_wrap_choice(skb, w, DP_ETH_BYTES);
 	if (DP_RARE(w->choice.prev_idx & DP_PREV_MORE))
-		(void)dp_pub_name_self(w);
+		(void)dp_pub_name_self();
 	mtu = dp_pub_refusal(skb, w, host, svc);
 	if (mtu)
 		return dp_too_big(skb, w, mtu);
