@@ -89,7 +89,7 @@ static bool has_untried_sibling(const struct verdict_port *p)
 static bool may_be_unused(const struct verdict_port *p)
 {
 	return !p->is_required && p->share.shortfall == VERDICT_SHARE_NEVER &&
-	       p->past.refused_ms >= p->share.since_ms;
+	       verdict_shortfall_has_refusals(p);
 }
 
 static bool is_comparable(const struct verdict_port *p)

@@ -41,6 +41,10 @@ static inline bool verdict_falls_short(const struct verdict_port *p)
 {
 	return verdict_is_below_past(p) || verdict_is_below_siblings(p);
 }
+static inline bool verdict_shortfall_has_refusals(const struct verdict_port *p)
+{
+	return p->past.refused_ms >= p->share.since_ms;
+}
 /* This proves nothing by itself, but a stalled queue of connections then does. */
 static inline bool verdict_serves_no_connection(const struct verdict_port *p)
 {

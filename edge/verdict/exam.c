@@ -424,13 +424,13 @@ static bool is_filtering(const struct verdict_port *p, const struct verdict_exam
 		       !x->queued && !p->silence.findings;
 	if (x->is_guest)
 		return x->filtered || container_stop(p, x) == FAULT_BLOCKED;
-	return x->is_selective || p->past.refused_ms >= p->share.since_ms;
+	return x->is_selective || verdict_shortfall_has_refusals(p);
 }
 
 /* Names the fault of a proven shortfall that the probes do not explain. FAULT_NONE: the clients are turned away on purpose, or it is too early to tell. */
 static enum fault shortfall_cause(const struct verdict_port *p, const struct verdict_exam *x)
 {
-	bool has_refused = p->past.refused_ms >= p->share.since_ms;
+	bool has_refused = verdict_shortfall_has_refusals(p);
 	/* A socket behind a NAT rule seems absent until its first answer, but it refuses nobody. */
 	bool may_be_hidden = p->past.visibility == VERDICT_UNTESTED && !has_refused;
 
