@@ -120,7 +120,7 @@ static void add_shortlist(const struct mesh_facts *f, const struct shortlist *s,
 }
 
 /* Every rolling update leaves some nodes without a ready pod. */
-static bool is_drained_node_port(const struct route_backend *b)
+static bool has_no_ready_pod(const struct route_backend *b)
 {
 	struct model_backend model;
 
@@ -128,7 +128,9 @@ static bool is_drained_node_port(const struct route_backend *b)
 		return false;
 	model = route_backend_model(b);
 	/* The view has no ports of a summarized backend. Its own region reports it if need be. */
-	return b->value ? model_is_node_port(&model.port_map) : model.is_portless;
+	if (!b->value)
+		return model.is_portless;
+	return model_is_node_port(&model.port_map) && model.container.is_stopping;
 }
 
 static void add_backends(const struct mesh_facts *f, struct problem_list *p)
@@ -140,7 +142,7 @@ static void add_backends(const struct mesh_facts *f, struct problem_list *p)
 		const struct agent_health_brief *brief = &f->health[i];
 
 		if (route_node_has_vanished(&v->node[v->backend[i].node_idx]) ||
-		    is_drained_node_port(&v->backend[i]))
+		    has_no_ready_pod(&v->backend[i]))
 			continue;
 		if (brief->cause == MODEL_CAUSE_STALE && v->backend[i].backend.is_checked)
 			shortlist_insert(&unchecked, v, i);

@@ -13,7 +13,9 @@ pods() { # READINESS: true, false, or empty for no pod
 }
 change() { lab_ctl nyc-1 "$@" 2>&1 </dev/null; }
 backend_is() { is "$(lab_ctl "$1" --json backend list | jq -r ".backends[].$2")" "$3"; } # NODE FIELD VALUE
-reports() { like "$(lab_ctl fra-1 --json status | jq -r '.problem_list[] | select(.id == "kubernetes_service_refused").text')" "$1"; }
+reports() { # PATTERN [PROBLEM]
+	like "$(lab_ctl fra-1 --json status | jq -r --arg id "${2:-kubernetes_service_refused}" '.problem_list[] | select(.id == $id).text')" "$1"
+}
 
 lab_up
 for region in fra nyc; do
@@ -21,7 +23,8 @@ for region in fra nyc; do
 	lab_node $region-1 $region
 done
 lab_mesh
-send services '{spec: {type: "LoadBalancer", loadBalancerClass: "edge", sessionAffinity: "ClientIP", ports: [{port: 80, nodePort: 30080}]}}'
+SERVICE='{spec: {type: "LoadBalancer", loadBalancerClass: "edge", sessionAffinity: "ClientIP", ports: [{port: 80, nodePort: 30080}]}}'
+send services "$SERVICE"
 pods true
 # shellcheck disable=SC2119 # the objects come from files
 mock_api
@@ -53,6 +56,13 @@ soon backend_is fra-1 spec "$BACKEND"
 ok '... and returns drained' backend_is fra-1 is_usable false
 lab_ctl fra-1 backend undrain "$BACKEND" >/dev/null
 ok '... until it is undrained' soon backend_is nyc-1 is_usable true
+
+lab_ctl fra-1 backend drain "$BACKEND" --force >/dev/null
+send services "$SERVICE"' * {metadata: {annotations: {"edge.check": "tcp:interval=200ms,fall=1"}}}'
+ok 'the failed check of a drained backend with a ready pod is reported' soon reports '*default/web is failing*' backend_failing
+send services "$SERVICE"
+lab_ctl fra-1 backend undrain "$BACKEND" >/dev/null
+soon backend_is fra-1 is_usable true
 
 change service set web hash=5tuple >/dev/null
 ok 'a hash that ends the affinity is reported' soon reports '*needs the policy hash=source*'
