@@ -26,11 +26,12 @@ struct pod {
 struct kube_slice {
 	char key[SLICE_KEY_MAX], service[KUBE_KEY_MAX];
 	bool is_listed;
+	struct kube_placement placement;
 	bool are_ports_known;
 	uint32_t port_count, port_id[MODEL_PORTS_MAX];
 	UT_hash_handle hh;
 	size_t count;
-	struct pod endpoint[];
+	struct pod endpoint[]; /* on this node */
 };
 
 /* ---- Services */
@@ -59,7 +60,8 @@ static void judge(struct kube_cluster *c, struct kube_known *k)
 {
 	/* The status tells a node that has just started what the others have decided. */
 	bool was_served = k->wanted.status.is_served || k->service.status.is_served;
-	struct kube_verdict wanted = kube_service_judge(&k->service, c->mesh, was_served);
+	struct kube_verdict wanted =
+		kube_service_judge(&k->service, c->mesh, k->placement, was_served);
 
 	if (!kube_status_equal(&wanted.status, &k->wanted.status)) {
 		k->write_ms = k->pause_ms = k->event_ms = 0;
@@ -143,13 +145,21 @@ void kube_cluster_set_mesh(struct kube_cluster *c, const json_t *service_list)
 
 /* ---- EndpointSlices */
 
+/* Endpoints on other nodes matter only beside endpoints without a node. */
+static bool affects_count(const struct kube_cluster *c, const struct kube_slice *s)
+{
+	const struct kube_known *k = kube_cluster_find(c, s->service);
+
+	return s->count || (k && (s->placement.has_unplaced || k->placement.has_unplaced));
+}
+
 static void drop_slice(struct kube_cluster *c, struct kube_slice *s)
 {
 	if (!s)
 		return;
 	HASH_DEL(c->slices, s);
 	c->endpoint_count -= s->count;
-	c->needs_count = true;
+	c->needs_count |= affects_count(c, s);
 	free(s);
 }
 
@@ -172,6 +182,22 @@ static bool read_endpoint(const struct kube_cluster *c, const json_t *endpoint,
 	return !strcmp(kube_text(endpoint, "nodeName", NULL), c->conf->node) &&
 	       !ip_parse(kube_text(json_array_get(json_object_get(endpoint, "addresses"), 0), NULL),
 			 &ret_endpoint->addr);
+}
+
+static struct kube_placement read_placement(const json_t *endpoints)
+{
+	struct kube_placement placement = {0};
+	const json_t *one;
+	size_t i;
+
+	json_array_foreach(endpoints, i, one)
+	{
+		if (kube_text(one, "nodeName", NULL)[0])
+			placement.has_placed = true;
+		else if (holds(one, "ready"))
+			placement.has_unplaced = true;
+	}
+	return placement;
 }
 
 /* A slice omits each port whose targetPort is a name that its pods do not declare. */
@@ -200,10 +226,14 @@ static int put_slice(struct kube_cluster *c, const json_t *object, bool is_delet
 	HASH_FIND_STR(c->slices, key, s);
 	drop_slice(c, s);
 	json_array_foreach(endpoints, i, one) count += read_endpoint(c, one, &ignored);
-	if (is_deleted || !count ||
+	if (is_deleted || !json_array_size(endpoints) ||
 	    !kube_key(namespace, kube_text(metadata, "labels", "kubernetes.io/service-name", NULL),
 		      service))
 		return 0;
+	if (HASH_COUNT(c->slices) >= KUBE_SLICES_MAX)
+		return err_set(e, -ENOSPC,
+			       "there is no room for more EndpointSlices; the limit is %d",
+			       KUBE_SLICES_MAX);
 	s = c->endpoint_count + count <= KUBE_ENDPOINTS_MAX
 		    ? calloc(1, sizeof(*s) + (count + 1) * sizeof(*s->endpoint))
 		    : NULL;
@@ -214,12 +244,13 @@ static int put_slice(struct kube_cluster *c, const json_t *object, bool is_delet
 	memcpy(s->key, key, sizeof(key));
 	memcpy(s->service, service, sizeof(service));
 	s->is_listed = true;
+	s->placement = read_placement(endpoints);
 	read_slice_ports(s, json_object_get(object, "ports"));
 	json_array_foreach(endpoints, i, one) s->count +=
 		read_endpoint(c, one, &s->endpoint[s->count]);
 	HASH_ADD_STR(c->slices, key, s);
 	c->endpoint_count += count;
-	c->needs_count = true;
+	c->needs_count |= affects_count(c, s);
 	return 0;
 }
 
@@ -287,6 +318,25 @@ static uint32_t ports_of(const struct kube_slice *s, const struct kube_service *
 	return ports;
 }
 
+static void update_placements(struct kube_cluster *c)
+{
+	for (struct kube_known *k = c->services; k; k = k->hh.next) {
+		k->had_unplaced = k->placement.has_unplaced;
+		k->placement = (struct kube_placement){0};
+	}
+	for (const struct kube_slice *s = c->slices; s; s = s->hh.next) {
+		struct kube_known *of = kube_cluster_find(c, s->service);
+
+		if (!of)
+			continue;
+		of->placement.has_placed |= s->placement.has_placed;
+		of->placement.has_unplaced |= s->placement.has_unplaced;
+	}
+	for (struct kube_known *k = c->services; k; k = k->hh.next)
+		if (k->had_unplaced || k->placement.has_unplaced)
+			judge(c, k);
+}
+
 /* Without memory, the counts stay as they are, and `needs_count` stays set. */
 void kube_cluster_count(struct kube_cluster *c)
 {
@@ -296,7 +346,7 @@ void kube_cluster_count(struct kube_cluster *c)
 	if (!all)
 		return;
 	for (const struct kube_slice *s = c->slices; s; s = s->hh.next) {
-		struct kube_known *of = kube_cluster_find(c, s->service);
+		struct kube_known *of = s->count ? kube_cluster_find(c, s->service) : NULL;
 		uint32_t ports = of ? ports_of(s, &of->service) : 0;
 
 		for (size_t i = 0; of && i < s->count; i++)
@@ -324,6 +374,7 @@ void kube_cluster_count(struct kube_cluster *c)
 			if (!p->ready)
 				*p = (struct kube_pods){.all = p->all, .serving = p->serving};
 	free(all);
+	update_placements(c);
 	c->needs_count = false;
 	c->has_changed = true;
 }

@@ -11,6 +11,7 @@
 
 #define KUBE_SERVICES_MAX 16384	  /* of edge's class */
 #define KUBE_ENDPOINTS_MAX 262144 /* on this node */
+#define KUBE_SLICES_MAX 262144	  /* with endpoints, in the whole cluster */
 
 enum kube_kind { KUBE_SERVICES, KUBE_SLICES, KUBE_KINDS };
 
@@ -26,6 +27,8 @@ struct kube_known {
 	struct kube_service service;
 	struct kube_verdict wanted;
 	struct kube_pods pods[KUBE_FAMILIES];
+	struct kube_placement placement;
+	bool had_unplaced; /* before the last count */
 	bool is_listed;
 	bool is_vacant; /* it has neither pods nor backends here */
 	/* For cmd/kube/publish.c. */
@@ -44,7 +47,7 @@ struct kube_cluster {
 	json_t *mesh;	  /* the mesh's services by their names; NULL until edged has answered */
 	bool has_changed; /* since the caller cleared it */
 	bool needs_mesh;  /* a Service asks for an edge service that `mesh` lacks */
-	bool needs_count; /* the `pods` are outdated */
+	bool needs_count; /* the `pods` or a `placement` are outdated */
 	/* cmd/kube/publish.c visits the Services in rounds. */
 	struct kube_known *unvisited; /* the next one of this round, or NULL */
 	uint64_t round_ms;	      /* when the next round is due; 0 after a change */
@@ -57,7 +60,7 @@ int kube_cluster_put(struct kube_cluster *c, enum kube_kind kind, const json_t *
 void kube_cluster_begin_list(struct kube_cluster *c, enum kube_kind kind);
 void kube_cluster_end_list(struct kube_cluster *c, enum kube_kind kind);
 void kube_cluster_set_mesh(struct kube_cluster *c, const json_t *service_list);
-void kube_cluster_count(struct kube_cluster *c); /* updates the `pods` */
+void kube_cluster_count(struct kube_cluster *c); /* updates the `pods` and each `placement` */
 struct kube_known *kube_cluster_find(const struct kube_cluster *c, const char *key);
 void kube_cluster_free(struct kube_cluster *c);
 /* edged has no backend left for the Services that were reported without pods. */

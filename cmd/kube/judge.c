@@ -153,8 +153,15 @@ static void explain_missing(struct judging *v)
 			v->missing);
 }
 
+static void explain_unplaced(struct judging *v)
+{
+	explain(&v->result.status, "NoNodeName",
+		"endpoints without a nodeName get no traffic; set it in the Service's "
+		"EndpointSlices");
+}
+
 /* The Service is served, but perhaps not as its owner expects. */
-static void warn(const struct kube_service *s, struct judging *v)
+static void warn(const struct kube_service *s, struct kube_placement placement, struct judging *v)
 {
 	explain_missing(v);
 	if (s->reason)
@@ -166,6 +173,8 @@ static void warn(const struct kube_service *s, struct judging *v)
 			"the pods do not see the clients' addresses, and the Service stops 15 s "
 			"after edgekube; "
 			"set externalTrafficPolicy: Local");
+	if (placement.has_unplaced)
+		explain_unplaced(v);
 	for (size_t i = 0; i < MODEL_PORTS_MAX && s->ports.pair[i].from; i++)
 		if (!(v->result.published_ports & 1U << i))
 			explain(&v->result.status, "PortNotPublished",
@@ -178,7 +187,7 @@ static void warn(const struct kube_service *s, struct judging *v)
 }
 
 struct kube_verdict kube_service_judge(const struct kube_service *s, const json_t *mesh,
-				       bool was_served)
+				       struct kube_placement placement, bool was_served)
 {
 	struct judging v = {0};
 	struct kube_status *status = &v.result.status;
@@ -198,13 +207,17 @@ struct kube_verdict kube_service_judge(const struct kube_service *s, const json_
 		explain(status, "AddressNotAvailable",
 			"loadBalancerIP %s is not an address of the edge service",
 			ip_text(&s->wanted_ip, text));
+	if (placement.has_unplaced && !placement.has_placed) {
+		explain_unplaced(&v);
+		v.is_reachable = false;
+	}
 	v.result.is_problem = status->reason[0] || s->reason;
 	status->is_served = !status->reason[0] || (was_served && v.is_reachable);
 	/* Backends that no client can reach may stay, so that an undo finds their connections open. */
 	for (size_t i = 0; i < s->entry_count; i++)
 		v.result.is_excluded[i] |= !status->is_served && v.is_reachable;
 	if (status->is_served)
-		warn(s, &v);
+		warn(s, placement, &v);
 	else
 		status->ingress_count = 0;
 	qsort(status->ingress, status->ingress_count, sizeof(struct ip_addr), compare_addresses);

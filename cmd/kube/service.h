@@ -24,6 +24,12 @@ struct kube_status {
 	char reason[32], message[CONTAINER_TEXT_MAX];
 };
 
+/* A Service's endpoints in the whole cluster. */
+struct kube_placement {
+	bool has_placed;   /* an endpoint has a nodeName */
+	bool has_unplaced; /* a ready endpoint has none */
+};
+
 struct kube_verdict {
 	struct kube_status status;	       /* that the Service should have */
 	bool is_problem;		       /* `edgectl status` shows its message too */
@@ -62,7 +68,7 @@ int kube_service_read(const json_t *object, const struct conf_kubernetes *conf,
 json_t *kube_mesh_read(const json_t *service_list);
 /* A Service that does not match the `mesh` is refused, unless it `was_served` and one of its edge services can still reach its pods. */
 struct kube_verdict kube_service_judge(const struct kube_service *s, const json_t *mesh,
-				       bool was_served);
+				       struct kube_placement placement, bool was_served);
 bool kube_status_equal(const struct kube_status *a, const struct kube_status *b);
 
 #endif

@@ -244,6 +244,38 @@ static void test_pods_when_in_two_slices_then_weight_and_state(void **state)
 	}
 }
 
+#define ELSEWHERE "{'nodeName':'there','addresses':['10.244.1.1']}"
+#define NOWHERE(conditions) "{'addresses':['10.9.0.1'],'conditions':{" conditions "}}"
+
+static void test_endpoints_when_they_have_no_node_then_the_status_says_so(void **state)
+{
+	static const struct {
+		const char *slice, *endpoints, *reason;
+		bool is_served;
+	} step[] = {
+		{"a", NOWHERE("'ready':false"), "Served", true},
+		{"a", NOWHERE(""), "NoNodeName", false},
+		{"b", ELSEWHERE, "NoNodeName", true},
+		{"b", "", "NoNodeName", false},
+		{"a", NOWHERE("") "," POD(1, ""), "NoNodeName", true},
+		{"a", ELSEWHERE, "Served", true},
+	};
+	struct kube_cluster c = begin("", "");
+	const struct kube_status *got = &c.services->wanted.status;
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(step); i++) {
+		put_slice(&c, step[i].slice, step[i].endpoints);
+		/* An existing backend keeps its connections. */
+		assert_string_equal(reported(&c).service, "web");
+		if (strcmp(got->reason, step[i].reason) != 0 || got->is_served != step[i].is_served)
+			fail_msg("step %zu: got %s, is_served=%d", i, got->reason, got->is_served);
+	}
+	put_slice(&c, "a", ELSEWHERE);
+	assert_false(c.needs_count);
+	kube_cluster_free(&c);
+}
+
 static void test_pods_when_kube_proxy_keeps_refusing_then_a_problem(void **state)
 {
 	const struct ip_addr address[KUBE_FAMILIES] = {
@@ -362,6 +394,7 @@ int main(void)
 		cmocka_unit_test(test_service_when_its_edge_service_changes_then_backends_stay),
 		cmocka_unit_test(test_service_when_of_another_class_or_type_then_ignored),
 		cmocka_unit_test(test_pods_when_in_two_slices_then_weight_and_state),
+		cmocka_unit_test(test_endpoints_when_they_have_no_node_then_the_status_says_so),
 		cmocka_unit_test(test_pods_when_kube_proxy_keeps_refusing_then_a_problem),
 		cmocka_unit_test(test_pods_when_they_lack_a_published_port_then_a_problem),
 		cmocka_unit_test(test_pods_when_the_last_leaves_then_reported_until_vacant),
