@@ -384,11 +384,14 @@ static bool has_pods(const struct kube_known *k)
 	return k->pods[0].all || k->pods[1].all;
 }
 
-void kube_cluster_vacate(struct kube_cluster *c)
+void kube_cluster_vacate(struct kube_cluster *c, const json_t *lingering)
 {
 	for (struct kube_known *k = c->services; k; k = k->hh.next) {
-		c->has_changed |= !k->is_vacant && !has_pods(k);
-		k->is_vacant = !has_pods(k);
+		if (k->is_vacant || has_pods(k))
+			continue;
+		k->is_vacant = !k->service.entry_count ||
+			       !json_object_get(lingering, k->service.entry->container.name);
+		c->has_changed |= k->is_vacant;
 	}
 }
 

@@ -63,8 +63,8 @@ void kube_cluster_set_mesh(struct kube_cluster *c, const json_t *service_list);
 void kube_cluster_count(struct kube_cluster *c); /* updates the `pods` and each `placement` */
 struct kube_known *kube_cluster_find(const struct kube_cluster *c, const char *key);
 void kube_cluster_free(struct kube_cluster *c);
-/* edged has no backend left for the Services that were reported without pods. */
-void kube_cluster_vacate(struct kube_cluster *c);
+/* edged has no backend left for the Services that were reported without pods, except those that are keys of `lingering`. */
+void kube_cluster_vacate(struct kube_cluster *c, const json_t *lingering);
 
 bool kube_proxy_is_late(const struct kube_pods *p); /* the report then has a problem */
 /* One entry for each Service that is not vacant, edge service and family. The caller frees ret_report->entry. -ENOMEM */

@@ -196,8 +196,7 @@ static void report(struct follower *f, const char *error)
 		return;
 	}
 	f->cluster.has_changed = false;
-	if (!json_integer_value(json_object_get(result, "refused")))
-		kube_cluster_vacate(&f->cluster);
+	kube_cluster_vacate(&f->cluster, json_object_get(result, "lingering"));
 	if (!json_equal(problems, f->problems))
 		f->cluster.round_ms = 0;
 	json_decref(f->problems);

@@ -15,12 +15,15 @@
 #define AGENT_ENGINES_MAX 5				 /* those of edgelabels, and Kubernetes */
 #define AGENT_ENGINE_SILENT_MS (6 * CONTAINER_REPORT_MS) /* a report is forgotten after this time */
 
-/* ret_refused: the entries that a later report may add, if their service or bridge has appeared by then, and the backends
- * without pods that a later report may remove.
- * ret_problems is valid until the loop runs again.
- * -EPERM: discovery is off in the configuration | -ENOSPC: too many engines | -ENOMEM */
+struct agent_containers_result {
+	size_t refused; /* the entries that a later report may add, if their service or bridge has appeared by then */
+	const struct problem_list *problems; /* valid until the loop runs again */
+	/* By the entry: it has no pods, but may still have a backend. Later reports must repeat it. */
+	bool is_lingering[CONTAINER_ENTRIES_MAX];
+};
+
+/* -EPERM: discovery is off in the configuration | -ENOSPC: too many engines | -ENOMEM */
 int agent_containers_report(struct agent *a, const struct container_report *report,
-			    size_t *ret_refused, const struct problem_list **ret_problems,
-			    struct err *e);
+			    struct agent_containers_result *ret_result, struct err *e);
 
 #endif

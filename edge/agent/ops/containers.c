@@ -23,8 +23,9 @@ struct sync {
 	size_t kept_count;
 	struct dormant *dormant;
 	size_t dormant_count;
-	bool is_wanted[DP_LOCAL_MAX]; /* by the slot of a backend's token */
-	size_t refused;
+	bool is_wanted[DP_LOCAL_MAX];	       /* by the slot of a backend's token */
+	const struct container_entry *entries; /* of the report */
+	struct agent_containers_result result;
 	struct addition *added; /* the entries that need new backends */
 	size_t added_count, added_room;
 	const char *full_service; /* for which the tables have no room, or NULL */
@@ -49,7 +50,7 @@ static const struct agent_request by_labels = {.is_automatic = true};
 static void refuse(struct sync *s, const struct container_entry *en, const char *why)
 {
 	agent_engine_add_problem(s->engine, en->container.name, why);
-	s->refused++;
+	s->result.refused++;
 }
 
 static int put_record(const struct own_backend *o)
@@ -204,7 +205,7 @@ static void update(struct sync *s, struct own_backend *o, const struct container
 	if (put_record(o)) { /* the next report tries again */
 		o->model = before;
 		o->stop_count = stop_count;
-		s->refused++;
+		s->result.refused++;
 		return;
 	}
 	agent_own_unwritten(o);
@@ -234,7 +235,7 @@ static void update_node_ports(struct sync *s, struct own_backend *o,
 	o->is_vacant &= en->has_no_pods;
 	if (o->is_vacant)
 		return;
-	s->refused += en->has_no_pods;
+	s->result.is_lingering[en - s->entries] = en->has_no_pods;
 	s->is_wanted[DP_TOKEN_SLOT(before.token)] = true;
 	b.port_map = declared->port_map;
 	memcpy(b.watch, declared->watch, sizeof(b.watch));
@@ -260,7 +261,7 @@ static void update_node_ports(struct sync *s, struct own_backend *o,
 	agent_own_change(o, &b);
 	if (put_record(o)) { /* the next report tries again */
 		agent_own_change(o, &before);
-		s->refused++;
+		s->result.refused++;
 	} else if (b.container.health != before.container.health) {
 		agent_health_update(o, uv_hrtime());
 	}
@@ -555,7 +556,7 @@ static void apply_listing(struct sync *s, const struct container_report *report)
 		match_entry(s, &report->entry[i]);
 	match_kept(s);
 	match_dormant(s);
-	s->refused += !remove_unwanted(s->a, s->engine->id, s->is_wanted);
+	s->result.refused += !remove_unwanted(s->a, s->engine->id, s->is_wanted);
 	for (size_t i = 0; i < report->count; i++) {
 		const struct container_entry *en = &report->entry[i];
 
@@ -568,11 +569,17 @@ static void apply_listing(struct sync *s, const struct container_report *report)
 	agent_ops_refresh(s->a); /* a drain takes effect now, not after the coalescing delay */
 }
 
-int agent_containers_report(struct agent *a, const struct container_report *report,
-			    size_t *ret_refused, const struct problem_list **ret_problems,
-			    struct err *e)
+static void postpone_listing(struct sync *s, const struct container_report *report)
 {
-	struct sync s = {.a = a};
+	s->result.refused = 1;
+	for (size_t i = 0; i < report->count; i++)
+		s->result.is_lingering[i] = report->entry[i].has_no_pods;
+}
+
+int agent_containers_report(struct agent *a, const struct container_report *report,
+			    struct agent_containers_result *ret_result, struct err *e)
+{
+	struct sync s = {.a = a, .entries = report->entry};
 
 	if (!is_switched_on(a, report->is_kubernetes))
 		return err_set(e, -EPERM, "edged was started without [%s] allow: restart edged",
@@ -589,16 +596,16 @@ int agent_containers_report(struct agent *a, const struct container_report *repo
 	}
 	/* A node that has lost its database would give out the tokens of its lost backends again. */
 	if (report->outcome == CONTAINER_LISTED && agent_awaits_own(a))
-		s.refused = 1;
+		postpone_listing(&s, report);
 	else if (report->outcome == CONTAINER_LISTED)
 		apply_listing(&s, report);
 	if (report->is_kubernetes)
 		agent_node_ports_reported(a, report->outcome == CONTAINER_LISTED);
-	*ret_problems = &s.engine->problems;
+	s.result.problems = &s.engine->problems;
 	free(s.kept);
 	free(s.dormant);
 	free(s.added);
-	*ret_refused = s.refused;
+	*ret_result = s.result;
 	return 0;
 }
 

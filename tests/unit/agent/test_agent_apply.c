@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Declared things into the agent, all or nothing: with a real core and store. */
+#include "edge/agent/containers.h"
 #include "tests/unit/agent/agent_fake.h"
 #include "tests/unit/cmd/declared_random.h"
 
@@ -274,6 +275,44 @@ static void test_apply_when_at_random_then_the_second_time_nothing(void **state)
 	node_stop(*state);
 }
 
+static struct container_entry node_port(const char *name, const char *joins, uint16_t port)
+{
+	struct container_entry en = {.settings = model_backend_default(),
+				     .port_map.pair = {{80, port, IPPROTO_TCP}}};
+
+	snprintf(en.container.name, sizeof(en.container.name), "%s", name);
+	snprintf(en.watch, sizeof(en.watch), NODE_PORTS_WATCH "0:00000001:%s", name);
+	snprintf(en.service, sizeof(en.service), "%s", joins);
+	assert_int_equal(ip_parse("10.80.0.1", &en.addr[0]), 0);
+	return en;
+}
+
+static void test_report_when_pods_are_gone_then_only_entries_with_backends_linger(void **state)
+{
+	const struct model_service web = service("web", "192.0.2.1", IPPROTO_TCP, 80, 80);
+	struct container_entry entry[] = {node_port("shop/refused", "missing", 30001),
+					  node_port("shop/elsewhere", "web", 30002),
+					  node_port("shop/leaving", "web", 30003)};
+	const struct container_report report = {
+		.socket = "kubernetes", .is_kubernetes = true, .entry = entry, .count = 3};
+	struct agent_containers_result result;
+	struct node *n = *state;
+	struct err e;
+
+	node_ready(n);
+	n->agent->cfg.has_kubernetes = true;
+	add_service(&web, 0, "");
+	entry[1].has_no_pods = entry[1].container.is_stopping = true;
+	assert_int_equal(agent_containers_report(n->agent, &report, &result, &e), 0);
+	assert_false(result.is_lingering[2]);
+
+	entry[2].has_no_pods = entry[2].container.is_stopping = true;
+	assert_int_equal(agent_containers_report(n->agent, &report, &result, &e), 0);
+	assert_int_equal(result.refused, 1);
+	assert_false(result.is_lingering[0] || result.is_lingering[1]);
+	assert_true(result.is_lingering[2]);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -286,6 +325,9 @@ int main(void)
 		TEST(test_apply_when_a_file_declares_then_it_is_the_files),
 		TEST(test_apply_when_at_random_then_the_second_time_nothing),
 #undef TEST
+		cmocka_unit_test_setup_teardown(
+			test_report_when_pods_are_gone_then_only_entries_with_backends_linger,
+			setup, teardown),
 	};
 
 	return cmocka_run_group_tests(tests, setup_net, NULL);

@@ -266,13 +266,11 @@ void agent_changes_free(struct agent_changes *c)
 }
 
 int agent_containers_report(struct agent *a, const struct container_report *report,
-			    size_t *ret_refused, const struct problem_list **ret_problems,
-			    struct err *e)
+			    struct agent_containers_result *ret_result, struct err *e)
 {
 	(void)a;
 	(void)e;
-	*ret_problems = NULL;
-	*ret_refused = report->count;
+	*ret_result = (struct agent_containers_result){.refused = report->count};
 	return 0;
 }
 

@@ -232,7 +232,7 @@ static void test_pods_when_in_two_slices_then_weight_and_state(void **state)
 		struct kube_cluster c = begin("", "");
 		struct container_entry en;
 
-		kube_cluster_vacate(&c);
+		kube_cluster_vacate(&c, NULL);
 		put_slice(&c, "a", row[i].first);
 		put_slice(&c, "b", row[i].second);
 		en = reported(&c);
@@ -331,17 +331,23 @@ static void test_pods_when_they_lack_a_published_port_then_a_problem(void **stat
 
 static void test_pods_when_the_last_leaves_then_reported_until_vacant(void **state)
 {
+	json_t *both = parse("{'shop/web':true,'shop/dns':true}");
+	json_t *other = parse("{'shop/dns':true}");
 	struct kube_cluster c = begin("", "");
 
 	(void)state;
 	assert_true(reported(&c).has_no_pods); /* edgekube may have restarted */
-	kube_cluster_vacate(&c);
+	kube_cluster_vacate(&c, NULL);
 	put_slice(&c, "a", POD(1, ""));
 	assert_false(reported(&c).has_no_pods);
 	put_slice(&c, "a", "");
 	assert_true(reported(&c).has_no_pods && reported(&c).container.is_stopping);
-	kube_cluster_vacate(&c);
+	kube_cluster_vacate(&c, both);
+	assert_true(reported(&c).has_no_pods);
+	kube_cluster_vacate(&c, other);
 	assert_string_equal(reported(&c).service, "");
+	json_decref(both);
+	json_decref(other);
 	kube_cluster_free(&c);
 }
 
