@@ -24,12 +24,13 @@
 #define SIBLING_SHARE_CLEAN 0.9f /* of the expected share; siblings that serve less may get junk */
 #define STANDBY_BELOW 0.6f	 /* of the expected share; more beats a maintenance page */
 #define SHARE_WITH_JUNK 0.8f
-#define SHARE_TYPICAL 0.9f   /* stands for the past of a port that has none */
-#define LEGACY_TYPICAL 0.75f /* of a failed sibling's share; long polls make short samples vary */
+#define SHARE_TYPICAL 0.9f    /* stands for the past of a port that has none */
+#define LEGACY_TYPICAL 0.75f  /* of a failed sibling's share; long polls make short samples vary */
+#define SUCCESSOR_GROWTH 1.8f /* the last of two backends gets twice its flows */
 /* The less the port's own past says, the more evidence the siblings must give. */
 #define EVIDENCE_WITH_LOSS 6.0f
 #define EVIDENCE_WITHOUT_LOSS 10.0f
-#define EVIDENCE_OF_PARTIAL 9.0f /* by the past; a run of long polls here flatters the siblings */
+#define EVIDENCE_OF_PARTIAL 9.0f /* by the past; a run of long polls here flatters a lone sibling */
 #define EVIDENCE_OF_MANY 20.0f	 /* after such a fall, one sibling that serves all flows suffices */
 #define STANDBY_LOSS_EVIDENCE 3.0f /* a maintenance page would confirm any chance loss */
 #define SURE_LOSS_EVIDENCE 5.0f	   /* such a loss needs no sibling to confirm it */
@@ -48,6 +49,8 @@ void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct 
 	/* A port that has never replied has no other measure, so any sibling that has just left gives it one. */
 	if (c->is_faulty || (relation.is_unused && !p->past.replied_ms))
 		s->legacy = MAX(s->legacy, model_served_share(c->shares, port_idx));
+	else if (relation.is_unused)
+		s->left_share = MAX(s->left_share, model_served_share(c->shares, port_idx));
 	if (c->is_faulty || relation.is_unused)
 		return;
 	s->is_serving |= c->serving_ports >> port_idx & 1;
@@ -180,6 +183,22 @@ static float retry_share(const struct verdict_port *p)
 							      : sibling_share(p);
 }
 
+/* The flows of a sibling that has left hide a partial loss, because they look like added junk. Drains are frequent and say
+ * nothing against the port, so only a proof replaces the judgement `own`. */
+static struct verdict_share judge_successor(const struct verdict_port *p, struct verdict_share own,
+					    uint64_t now_ms)
+{
+	struct verdict_share s;
+
+	if (!own.shortfall || !own.is_witnessed)
+		return own;
+	if (own.has_fallen)
+		s = verdict_history_judge(p->history, 0, SUCCESSOR_GROWTH, now_ms);
+	else
+		s = verdict_history_inherit(p->history, p->sibling.left_share, now_ms);
+	return verdict_share_is_proven(&s, false) ? s : own;
+}
+
 static struct verdict_share judge_share(const struct verdict_port *p, uint64_t now_ms)
 {
 	struct verdict_share s;
@@ -189,9 +208,9 @@ static struct verdict_share judge_share(const struct verdict_port *p, uint64_t n
 	s = verdict_history_inherit(p->history, p->sibling.legacy, now_ms);
 	if (s.shortfall)
 		return s;
-	s = verdict_history_judge(p->history, p->sibling.legacy, now_ms);
+	s = verdict_history_judge(p->history, p->sibling.legacy, 1, now_ms);
 	s.is_inherited = p->sibling.legacy && s.has_fallen && s.is_loss && s.is_witnessed;
-	return s;
+	return p->sibling.left_share ? judge_successor(p, s, now_ms) : s;
 }
 
 void verdict_compare(struct verdict_port *p, uint64_t now_ms)
@@ -292,7 +311,7 @@ bool verdict_is_below_past(const struct verdict_port *p)
 		return s->is_lasting && fails_every_flow(p);
 	if (s->has_brief_past && !s->is_inherited && p->sibling.is_serving && !has_example)
 		return false;
-	return s->is_lasting && verdict_share_is_proven(s, counts_moderate_loss(p));
+	return verdict_share_is_proven(s, counts_moderate_loss(p));
 }
 
 static bool counts_standby(const struct verdict_port *p)
@@ -330,7 +349,8 @@ bool verdict_is_below_siblings(const struct verdict_port *p)
 	evidence = verdict_share_evidence(s, share);
 	if (p->fault)
 		return evidence > 0;
-	if (s->has_fallen && s->served && s->evidence < EVIDENCE_OF_PARTIAL)
+	if (s->has_fallen && s->served && s->evidence < EVIDENCE_OF_PARTIAL &&
+	    (p->sibling.share_count < 2 || p->sibling.has_standby))
 		return false;
 	/* Pinned junk reaches no sibling, so it must have gone on while the siblings served. */
 	if (p->is_pinned && !s->is_witnessed && p->history->asked_ms <= p->comparison.idle_ms)

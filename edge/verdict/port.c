@@ -331,8 +331,15 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 	verdict_history_add(p->history, &f, now_ms);
 }
 
+/* With rare clients, a partial loss begins like a silence. The last backend keeps its flows, so the next ones tell which it is. */
+static bool may_be_partial(const struct verdict_port *p, uint64_t now_ms)
+{
+	return p->fault == FAULT_MUTE && !p->proof.share && !p->sibling.count &&
+	       now_ms < p->proof.at_ms + TRIAL_MIN_MS;
+}
+
 /* A full or lossy application serves a flow now and then, which must not take the clients back from a working sibling. */
-static bool serves_again(const struct verdict_port *p)
+static bool serves_again(const struct verdict_port *p, uint64_t now_ms)
 {
 	const struct verdict_share *s = &p->share;
 
@@ -340,7 +347,7 @@ static bool serves_again(const struct verdict_port *p)
 		return s->is_restored;
 	if (p->sibling.is_serving && p->sibling.share_count && !p->proof.is_weak)
 		return s->served >= 2 && !s->shortfall;
-	return s->served > 0;
+	return s->served > (may_be_partial(p, now_ms) ? 1 : 0);
 }
 
 static void end_fault_if_over(struct verdict_port *p, uint64_t now_ms)
@@ -353,7 +360,7 @@ static void end_fault_if_over(struct verdict_port *p, uint64_t now_ms)
 	if (is_accepted)
 		*p->history = (struct verdict_history){0};
 	if (is_accepted || (p->trial_ms && now_ms > end_ms) ||
-	    (p->proof.at_ms && serves_again(p))) {
+	    (p->proof.at_ms && serves_again(p, now_ms))) {
 		verdict_port_clear(p);
 		p->restart.asked = 0;
 	}
@@ -550,6 +557,8 @@ void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, 
 					       .is_weak = !s->served && p->sibling.has_standby &&
 							  !p->sibling.peer_share_max,
 					       .waiting = may_be_slow ? s->asked - s->served : 0};
+	else if (found.is_shortfall && may_be_partial(p, now_ms))
+		p->proof.share = s->served / (s->asked + p->proof.waiting);
 	if (found.is_shortfall && s->is_witnessed)
 		p->proof.is_weak = false;
 	if (!p->fault)

@@ -102,7 +102,8 @@ struct verdict_port {
 		uint32_t share_count;  /* those that get comparable flows */
 		float share_sum, share_max;
 		float peer_share_max; /* of those that are no standby */
-		float legacy; /* the former share of a sibling that has just failed; 0 = none */
+		float legacy;	  /* the former share of a sibling that has just failed; 0 = none */
+		float left_share; /* likewise, of one that has left without a fault of its port */
 		struct ip_addr client;
 	} sibling;
 	struct verdict_share share;

@@ -168,7 +168,7 @@ bool verdict_share_is_own_loss(const struct verdict_share *s)
 
 bool verdict_share_is_proven(const struct verdict_share *s, bool may_be_moderate)
 {
-	return s->is_loss && s->is_witnessed &&
+	return s->is_lasting && s->is_loss && s->is_witnessed &&
 	       (!s->served || s->is_inherited || s->loss_evidence >= LOSS_EVIDENCE) &&
 	       (s->served <= FAR_BELOW * s->expected * s->asked ||
 		(may_be_moderate && s->is_clear_loss)) &&
@@ -185,12 +185,13 @@ struct window {
 	bool has_new_witness; /* in the spans of `newest` */
 	bool is_ongoing;      /* the newest span is short */
 	bool is_mixed;	      /* a flow was served before the last short span */
+	float seconds;	      /* of all its spans */
 	float kept_seconds;   /* each weighted by the share of flows that the port has kept */
 	size_t span_count;
 	float spans, spans_before;	       /* as a measure of time with traffic */
 	unsigned short_spans, witnessed_spans; /* of those that are due */
 	uint64_t first_ms, last_short_ms;
-	float legacy; /* see verdict_history_judge() */
+	float legacy, growth; /* see verdict_history_judge() */
 };
 
 static struct window empty_window(const struct verdict_history *h)
@@ -209,6 +210,7 @@ static void widen(struct window *w, const struct verdict_span *s, uint64_t now_m
 
 	add(&w->before, &c, -1);
 	w->spans_before--;
+	w->seconds += c.seconds;
 	if (now_ms - s->at_ms < DUE_MS)
 		c.asked = MIN(c.asked, c.served);
 	if (c.asked > 0) {
@@ -367,16 +369,17 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 }
 
 /* An application that has stopped taking requests may still end its earlier long polls, but only at the rate at which they came.
- * An overloaded one serves as many flows as before. */
+ * A slowed one serves as many flows as before, and most of any that it has gained. */
 static bool has_old_polls(const struct verdict_history *h, const struct window *w)
 {
 	const struct verdict_counts *c = &w->counts, *before = &w->before;
 	const struct verdict_span *previous = h->span + w->span_count;
 	float halfway = (1 + before->late / MAX(before->served, 1)) / 2;
 	float waited = before->asked - (before->served - before->late);
-	float polls = waited / MAX(before->seconds, 1) * c->seconds;
+	float polls = waited / MAX(before->seconds, 1) * w->seconds;
+	float due = fmaxf(served_before(w), RESTORED * c->asked);
 
-	if (!may_have_polls(w) || c->served >= MAX(halfway, RESTORED) * served_before(w))
+	if (!may_have_polls(w) || c->served >= MAX(halfway, RESTORED) * due)
 		return false;
 	if (c->served > c->late)
 		return c->late <= polls + 2 * sqrtf(polls);
@@ -392,8 +395,10 @@ static struct verdict_share describe_fall(const struct verdict_history *h, const
 	float expected = expected_share(h, w, now_ms);
 	float beside_junk = MAX(served_before(w) / w->counts.asked, w->legacy);
 	float usual = w->before.asked / MAX(w->before.seconds, 1) * w->counts.seconds;
+	/* The usual number is an estimate too, and a short past makes it less certain. */
+	float variance = usual * (1 + fminf(usual / MAX(w->before.asked, 1), 1));
 	bool is_plain_loss =
-		w->counts.asked < usual + 2 * sqrtf(usual) && loss_evidence(w) >= LOSS_EVIDENCE;
+		w->counts.asked < usual + 2 * sqrtf(variance) && loss_evidence(w) >= LOSS_EVIDENCE;
 	struct verdict_share s = describe(
 		w, beside_junk < RESTORED * expected && !is_plain_loss ? beside_junk : expected,
 		now_ms);
@@ -420,6 +425,8 @@ static struct verdict_share judge_window(const struct verdict_history *h, struct
 		w.counts.served -= w.counts.late;
 		w.counts.late = 0;
 	}
+	w.before.seconds /= w.growth;
+	w.spans_before /= w.growth;
 	return describe_fall(h, &w, now_ms);
 }
 
@@ -503,7 +510,7 @@ static bool explains_more(const struct verdict_share *wider, const struct verdic
 }
 
 struct verdict_share verdict_history_judge(const struct verdict_history *h, float legacy,
-					   uint64_t now_ms)
+					   float growth, uint64_t now_ms)
 {
 	struct verdict_share best = {0}, s;
 	struct window w;
@@ -512,6 +519,7 @@ struct verdict_share verdict_history_judge(const struct verdict_history *h, floa
 		return best;
 	w = empty_window(h);
 	w.legacy = legacy;
+	w.growth = growth;
 	for (size_t i = 0; i < h->span_count; i++) {
 		widen(&w, &h->span[i], now_ms);
 		if (is_restored(&w, 1) && !is_short(&w.counts))
@@ -544,6 +552,7 @@ struct verdict_share verdict_history_inherit(const struct verdict_history *h, fl
 {
 	struct window w = empty_window(h);
 	struct verdict_share s;
+	bool is_steady;
 
 	if (!expected || now_ms > h->asking_ms + VERDICT_HEIR_MS)
 		return (struct verdict_share){0};
@@ -551,7 +560,8 @@ struct verdict_share verdict_history_inherit(const struct verdict_history *h, fl
 		widen(&w, &h->span[i], now_ms);
 	s = describe(&w, expected, now_ms);
 	/* The long polls of the sibling's clients may all come at once. */
-	if (s.evidence < DOUBT_EVIDENCE || (s.served && expected < RESTORED))
+	is_steady = s.is_witnessed && s.is_lasting && s.evidence >= PROOF_EVIDENCE;
+	if (s.evidence < DOUBT_EVIDENCE || (s.served && expected < RESTORED && !is_steady))
 		return (struct verdict_share){0};
 	s.shortfall = VERDICT_SHARE_FELL;
 	s.is_inherited = s.is_pending = s.is_loss = s.is_witnessed = true;

@@ -110,9 +110,9 @@ struct verdict_proof {
 void verdict_history_add(struct verdict_history *h, const struct verdict_flows *f, uint64_t now_ms);
 /* Starts the evidence again after a verdict. The flows since that time do not become part of the past. */
 void verdict_history_restart(struct verdict_history *h, uint64_t since_ms);
-/* `legacy` is the former share of a sibling that has just failed, or 0. */
+/* `legacy` is the former share of a sibling that has just failed, or 0. The port should serve `growth` times its former flows. */
 struct verdict_share verdict_history_judge(const struct verdict_history *h, float legacy,
-					   uint64_t now_ms);
+					   float growth, uint64_t now_ms);
 /* The same for a port that was idle until it got the clients of a failed sibling, which served the `expected` share of them. */
 struct verdict_share verdict_history_inherit(const struct verdict_history *h, float expected,
 					     uint64_t now_ms);

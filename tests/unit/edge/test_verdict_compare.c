@@ -30,7 +30,7 @@ static void test_one_burst_of_clients_does_not_set_the_expected_rate(void **stat
 		f.counts.asked = i ? 200 : 6;
 		verdict_history_add(&history, &f, now_ms);
 	}
-	assert_false(verdict_history_judge(&history, 0, now_ms).is_loss);
+	assert_false(verdict_history_judge(&history, 0, 1, now_ms).is_loss);
 }
 
 static void test_a_comparison_is_not_prolonged_for_flows_that_reach_no_candidate(void **state)

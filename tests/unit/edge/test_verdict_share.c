@@ -267,6 +267,75 @@ static void test_clients_with_long_polls_leave_a_lossy_heir(void **state)
 	}
 }
 
+/* Each row gives the share of runs that must have a fault after 10 s. The second backend leaves if it is a victim. */
+static void test_long_polls_and_the_flows_of_a_drained_sibling_hide_no_partial_loss(void **state)
+{
+	static const struct {
+		const char *layout;
+		double per_s, polls_per_s;
+		unsigned warm_s, found_pct;
+	} rows[] = {
+		{"Nn", 6, 3, 30, 96},
+		{"NN", 20, 0, 15, 96},
+		{"NNs", 6, 3, 10, 90},
+		{"NN", 20, 10, 10, 96},
+	};
+	const long runs = 50;
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(rows); i++) {
+		const struct scene s = {
+			REAL(rows[i].per_s, 8),
+			{CLIENTS(rows[i].polls_per_s, 8), .bytes = BYTES, .delay_ms = 15000}};
+		long found = 0;
+
+		for (long seed = 0; seed < runs; seed++) {
+			world_begin(rows[i].layout, false, seed);
+			(void)world_run(rows[i].warm_s, s.real, s.other);
+			world.app[0].loss = 0.8;
+			world.app[1].port.is_unused = world.app[1].is_victim;
+			(void)world_run(10, s.real, s.other);
+			found += world.app->port.fault != FAULT_NONE;
+		}
+		if (100 * found < rows[i].found_pct * runs)
+			fail_msg("row %zu: a fault in %ld of %ld runs", i, found, runs);
+	}
+}
+
+static void test_a_pinned_client_with_long_polls_leaves_a_lossy_heir(void **state)
+{
+	const struct scene s = {REAL(20, 1), {CLIENTS(10, 1), .bytes = BYTES, .delay_ms = 15000}};
+
+	(void)state;
+	for (long seed = 0; seed < 2 * seeds(); seed++) {
+		world_begin("NSf", true, seed);
+		(void)world_run(10, s.real, s.other);
+		world_set_loss(0.8);
+		world.app[0].port.is_unused = seed % 2;
+		(void)world_run(10, s.real, s.other);
+		if (!world.app[1].port.fault)
+			fail_msg("seed %ld: the heir has no fault", seed);
+	}
+}
+
+static void test_one_reply_in_five_does_not_end_the_report_of_the_only_backend(void **state)
+{
+	const struct scene s = {.real = {CLIENTS(1, 1), .bytes = BYTES, .delay_ms = TICK_MS}};
+
+	(void)state;
+	begin(&s, "N", 1);
+	for (int second = 1; second < 60; second++) {
+		world_set_loss(second % 5 != 0);
+		open_flow(&s.real);
+		(void)world_run(1, none, none);
+		if (second >= 10 && !world.app->verdict.fault)
+			fail_msg("no fault at %d s", second);
+	}
+	world_set_loss(0);
+	(void)world_run(15, s.real, none);
+	assert_int_equal(world.app->verdict.fault, FAULT_NONE);
+}
+
 static void test_a_hang_that_looks_like_junk_is_proved_again_ever_less_often(void **state)
 {
 	const struct scene s = {REAL(2, 8), {STRANGERS(20, 8), .bytes = BYTES}};
@@ -382,6 +451,11 @@ int main(void)
 			test_a_repaired_standby_takes_over_from_a_primary_that_still_fails),
 		cmocka_unit_test(test_a_standby_that_still_hangs_delays_no_second_failover),
 		cmocka_unit_test(test_clients_with_long_polls_leave_a_lossy_heir),
+		cmocka_unit_test(
+			test_long_polls_and_the_flows_of_a_drained_sibling_hide_no_partial_loss),
+		cmocka_unit_test(test_a_pinned_client_with_long_polls_leaves_a_lossy_heir),
+		cmocka_unit_test(
+			test_one_reply_in_five_does_not_end_the_report_of_the_only_backend),
 		cmocka_unit_test(test_a_hang_that_looks_like_junk_is_proved_again_ever_less_often),
 		cmocka_unit_test(test_a_loss_of_80_percent_is_mostly_found_within_15_rare_flows),
 		cmocka_unit_test(test_a_run_of_junk_at_the_heir_sends_no_clients_back),
