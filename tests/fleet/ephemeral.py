@@ -116,14 +116,17 @@ def _await_backends(lab, node=WORKER):
 
 
 def _replace(lab):
+    # The applications start first, because edgekube reports its ready pods at once.
+    backends = _backends(lab)
+    for backend in backends:
+        backend.is_registered = False
+        backend.start()
     lab.mesh.lab(f"replace_machine {WORKER}")
     lab.observer.await_all(
         "the services",
         lambda sample: all(s.name in sample.services for s in lab.services),
     )
-    for backend in _backends(lab):
-        backend.is_registered = False
-        backend.start()
+    for backend in backends:
         backend.register()
     _await_backends(lab)
 
