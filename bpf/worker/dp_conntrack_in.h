@@ -99,7 +99,9 @@ __noinline enum dp_step dp_flow_place(struct dp_work *w, __u32 is_searched)
 	}
 	if (dp_is_orphan(w))
 		return dp_is_midstream(&w->pkt) ? DP_IS_ORPHAN : dp_second_miss(1);
-	if (rc == DP_R_TOKEN_UNKNOWN)
+	/* A packet from another worker continues only if it has ended this worker's search and can start no other. */
+	if (rc == DP_R_TOKEN_UNKNOWN &&
+	    (!dp_second_marks(w) || (is_searched && !dp_is_midstream(&w->pkt))))
 		return dp_second_miss(0);
 	return DP_STOP(rc ? rc : DP_R_NO_BACKEND, TC_ACT_SHOT);
 }

@@ -240,7 +240,7 @@ __noinline enum dp_step dp_second_miss(__u32 is_orphan)
 	struct dp_svc *svc;
 	__u32 node_idx;
 
-	if (!w || !self || (!is_orphan && dp_second_marks(w)) || !w->choice.svc_idx)
+	if (!w || !self || !w->choice.svc_idx)
 		return dropped;
 	svc = dp_svc_get(w->choice.svc_idx);
 	if (!svc || dp_pick(&w->pkt, svc, self, &w->choice))
@@ -250,9 +250,10 @@ __noinline enum dp_step dp_second_miss(__u32 is_orphan)
 	    (!is_orphan &&
 	     (!dp_hop_is_open(node_idx) || !dp_hop_take(w->choice.svc_idx, node_idx))))
 		return dropped;
-	w->tunnel.key = DP_GRE_KEY(0, DP_BE_TOKEN(w->choice.backend_word));
-	if (svc->hash != DP_HASH_PACKET) /* its packets belong to nobody */
+	/* hash=packet has no flows. After a search, a note could let two workers without backends pass a packet back and forth. */
+	if (svc->hash != DP_HASH_PACKET && (is_orphan || !dp_second_marks(w)))
 		dp_second_note(w, node_idx, dp_now_s());
+	w->tunnel.key = DP_GRE_KEY(0, DP_BE_TOKEN(w->choice.backend_word));
 	return dp_hop_to(w, node_idx, DP_GRE_F_SECOND | DP_GRE_F_FINAL, DP_R_PASSED_ON);
 }
 

@@ -504,6 +504,12 @@ static void test_miss_when_owner_is_elsewhere_then_one_hop_for_good(void **state
 		expect_hop(b, BF_MESH_IN, &in, DP_R_PASSED_ON, c->prev, SEARCH, c->edge, 0x123456);
 		in = packet(c, c->prev, FINAL, NUM(c->edge));
 		in.pkt.gre_key = DP_GRE_KEY(FINAL, 0x123456);
+		/* The search has ended, so a datagram begins a flow there. It cannot circle. */
+		set_budget(b, 0);
+		if (c->proto == IPPROTO_UDP)
+			expect_hop(b, BF_MESH_IN, &in, DP_R_PASSED_ON, c->prev, FINAL, c->edge,
+				   token);
+		set_budget(b, 0);
 		expect_shot(b, &in, DP_R_TOKEN_UNKNOWN, "came back");
 		assert_int_equal(bf_flow_count(b, false, false), 0);
 		/* Out of budget, to a node that is down, to ourselves, to nobody: the end. */
