@@ -65,7 +65,7 @@ static __always_inline int dp_flow_may_join(const struct dp_work *w)
 
 /* Decides where a packet without an entry goes. DP_GO: its flow begins on the backend in hop.slot;
  * DP_IS_HOP; DP_IS_ORPHAN: no backend takes it; or the end. */
-/* Work: reads fwd_key, pkt; changes affinity_key, choice, fwd, hop, search, tunnel, wrap. */
+/* Work: reads fwd_key, path, pkt; changes affinity_key, choice, fwd, hop, search, tunnel, wrap. */
 __noinline enum dp_step dp_flow_place(struct dp_work *w, __u32 is_searched)
 {
 	__u32 is_client_here, away_idx, where = 0;
@@ -237,7 +237,8 @@ static __always_inline enum dp_step dp_flow_resume(struct dp_work *w, const stru
 }
 
 /* Updates the flow in dp_work.hop, whose forward entry is f. The result is as of dp_flow_here(). */
-/* Work: reads pkt; changes affinity, affinity_key, choice, count_key, fwd, fwd_key, hop, rev, rev_key, search, tunnel, wrap. */
+/* Work: reads path, pkt; changes affinity, affinity_key, choice, count_key, fwd, fwd_key, hop, rev, rev_key, search, tunnel,
+ * wrap. */
 __noinline enum dp_step dp_flow_update(struct __sk_buff *skb, struct dp_flow_fwd *f,
 				       __u32 is_assured)
 {
@@ -353,7 +354,7 @@ static __always_inline enum dp_step dp_flow_noted(struct dp_work *w, struct dp_f
 }
 
 /* The entry of dp_work.fwd_key names another node. The result is that of the two functions above. */
-/* Work: reads fwd_key, pkt; changes affinity, affinity_key, choice, hop, search, tunnel, wrap. */
+/* Work: reads fwd_key, path, pkt; changes affinity, affinity_key, choice, hop, search, tunnel, wrap. */
 __noinline enum dp_step dp_flow_away(void)
 {
 	struct dp_work *w = dp_work_get();
@@ -369,8 +370,8 @@ __noinline enum dp_step dp_flow_away(void)
 
 /* A client's packet (dp_work.pkt), its token and the edge it came by in dp_work.tunnel. DP_GO: dp_work.hop is filled in;
  * DP_IS_HOP: dp_work.wrap says where it goes; DP_IS_ORPHAN or DP_IS_FULL: no backend takes it; else how the program ends. */
-/* Work: reads pkt; changes affinity, affinity_key, choice, count_key, fwd, fwd_key, hop, offer, rev, rev_key, search, tunnel,
- * wrap. */
+/* Work: reads path, pkt; changes affinity, affinity_key, choice, count_key, fwd, fwd_key, hop, offer, rev, rev_key, search,
+ * tunnel, wrap. */
 __noinline enum dp_step dp_flow_in(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();

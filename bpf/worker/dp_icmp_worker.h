@@ -52,7 +52,7 @@ static __always_inline int dp_icmp_is_searched(const struct dp_work *w, const st
 /* The error is about a flow that is not here (dp_work.fwd_key). It goes the way of a connection's
  * own packets: a client that gets no data sends none, so no search may be under way.
  * DP_IS_HOP, or the end. */
-/* Work: reads embed, fwd_key, tunnel; changes affinity, affinity_key, choice, error, fwd, hop, pkt, search, wrap. */
+/* Work: reads embed, fwd_key, path, tunnel; changes affinity, affinity_key, choice, error, fwd, hop, pkt, search, wrap. */
 __noinline enum dp_step dp_icmp_search(void)
 {
 	struct dp_work *w = dp_work_get();
@@ -84,7 +84,7 @@ __noinline enum dp_step dp_icmp_search(void)
 
 /* Edge -> worker, about a reply; the tunnel is still on. Finds its flow: DP_GO with dp_work.hop filled in, DP_IS_HOP: it is
  * elsewhere; or the end. */
-/* Work: reads tunnel; changes affinity, affinity_key, choice, embed, error, fwd, fwd_key, hop, pkt, search, wrap. */
+/* Work: reads path, tunnel; changes affinity, affinity_key, choice, embed, error, fwd, fwd_key, hop, pkt, search, wrap. */
 __noinline enum dp_step dp_icmp_worker_in(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();

@@ -40,6 +40,20 @@ _Static_assert(DP_PASSES *DP_WORKER_BITS <= 0xffff, "the cursor has 16 bits");
 /* More than a burst of packets in flight. Only a cycle of stale notes reaches it. */
 #define DP_SEARCH_LATE_MAX 4095u
 
+/* Is this datagram too large for a narrow tunnel to the node? A search there would lose every such new flow. */
+/* Work: reads path, pkt. */
+__noinline int dp_search_cannot_pass(__u32 node_idx)
+{
+	struct dp_node *node = dp_node_get(node_idx);
+	struct dp_host *host = dp_host_get();
+	struct dp_work *w = dp_work_get();
+
+	if (!w || !host || w->pkt.l4_proto != IPPROTO_UDP || !dp_node_is_up(node) ||
+	    !(node->flags & DP_NODE_LOSSY) || !node->mtu || node->mtu >= DP_MTU_MIN)
+		return 0;
+	return w->pkt.l3_bytes / w->path.packets + dp_overhead(host, node->addr, 1) > node->mtu;
+}
+
 struct dp_search_walk {
 	struct dp_work *work;
 	const struct dp_workers *workers;
@@ -65,7 +79,8 @@ static long dp_search_step(__u32 round, struct dp_search_walk *walk)
 	s->cursor++;
 	node = dp_node_other(node_idx);
 	if (!(word & 1) || !node || node_idx == s->except_idx || !dp_hop_fits(w, node) ||
-	    dp_node_is_avoided(w, node) || dp_hop_is_futile(w, node))
+	    dp_node_is_avoided(w, node) || dp_hop_is_futile(w, node) ||
+	    dp_search_cannot_pass(node_idx))
 		return 0;
 	if (pass != DP_PASS_SKIPPED) {
 		if (dp_former_has(s->formers, node->node_num) != (pass == DP_PASS_FORMER))
@@ -80,7 +95,7 @@ static long dp_search_step(__u32 round, struct dp_search_walk *walk)
 }
 
 /* Moves dp_work.search to the next candidate. Returns its node index, 0 = none is left. */
-/* Work: reads choice, pkt; changes search. */
+/* Work: reads choice, path, pkt; changes search. */
 __noinline __u32 dp_search_next(void)
 {
 	struct dp_search_walk walk = {.work = dp_work_get()};
@@ -182,7 +197,7 @@ static __always_inline void dp_search_save(const struct dp_search *s, struct dp_
 
 /* Starts a search for dp_work.fwd_key, a flow of choice.svc_idx. `first_idx` is a node that is
  * known to serve this client, or 0. DP_IS_HOP; DP_GO: there is no candidate; or the end. */
-/* Work: reads choice, fwd_key, pkt, tunnel; changes fwd, hop, search, wrap. */
+/* Work: reads choice, fwd_key, path, pkt, tunnel; changes fwd, hop, search, wrap. */
 __noinline enum dp_step dp_search_begin(__u32 first_idx)
 {
 	struct dp_work *w = dp_work_get();
@@ -200,6 +215,8 @@ __noinline enum dp_step dp_search_begin(__u32 first_idx)
 	}
 	if (!dp_hop_may_have(w, first_idx))
 		first_idx = dp_hop_may_have(w, named_idx) ? named_idx : 0;
+	if (dp_search_cannot_pass(first_idx))
+		first_idx = 0;
 	__builtin_memset(&w->search, 0, sizeof(w->search));
 	w->search.formers = dp_search_candidates(w, named_idx, first_idx) |
 			    dp_search_node_bits(known_idx, first_idx);
@@ -295,7 +312,7 @@ static __always_inline enum dp_step dp_search_follow(struct dp_work *w, struct d
 /* Asks the next node for a flow whose entry here may be outdated: first the previous owner that the
  * edge names, then the former owners from `cursor` on. A suspect node is not
  * asked, because it may never reply. DP_GO: no node is left; DP_IS_HOP; or the end. */
-/* Work: reads choice, pkt; changes hop, search, tunnel, wrap. */
+/* Work: reads choice, path, pkt; changes hop, search, tunnel, wrap. */
 __noinline enum dp_step dp_search_doubt(__u32 cursor, __u32 asked_idx)
 {
 	struct dp_work *w = dp_work_get();
@@ -304,7 +321,7 @@ __noinline enum dp_step dp_search_doubt(__u32 cursor, __u32 asked_idx)
 	if (!w)
 		return DP_GO;
 	w->search.cursor = cursor;
-	if (!dp_node_other(node_idx)) {
+	if (!dp_node_other(node_idx) || dp_search_cannot_pass(node_idx)) {
 		w->search.formers = dp_search_formers(asked_idx);
 		w->search.except_idx = asked_idx;
 		node_idx = dp_search_next();

@@ -170,6 +170,34 @@ static void test_search_when_former_owner_is_lossy_then_only_connections_go_ther
 	}
 }
 
+static void test_search_when_the_tunnel_is_narrow_then_only_small_datagrams_go_there(void **state)
+{
+	FOR_UDP(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in = from_edge(c, 40000, 0);
+		uint32_t node_idx = c->prev;
+		struct dp_node node;
+		struct bf_out out;
+
+		assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_node"), &node_idx, &node), 0);
+		node.flags |= DP_NODE_LOSSY;
+		node.mtu = 512;
+		assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_node"), &node_idx, &node, 0), 0);
+		set_svc_flags(b, svc_of(c), DP_SVC_UDP_STAY);
+		in.pkt.gre_seq = NUM(c->prev);
+		expect_asked(b, c, &in, c->prev);
+		/* The flow that was found there stays. */
+		in.pkt.payload = 500;
+		bf_run(b, BF_MESH_IN, &in, &out);
+		bf_expect_reason(b, DP_R_PASSED_ON, "a known flow");
+		in.pkt.sport++;
+		expect_here(b, &in, DP_R_DELIVERED_HOST, "a new flow");
+		pass_time(b, 5);
+		expect_here(b, &in, DP_R_DELIVERED_HOST, "after a silence");
+	}
+}
+
 static void test_edge_when_row_has_formers_then_only_datagrams_are_marked(void **state)
 {
 	FOR_CELLS(c)
@@ -601,6 +629,8 @@ int main(void)
 			test_search_when_packet_may_begin_a_flow_then_only_formers_are_asked),
 		cmocka_unit_test(
 			test_search_when_former_owner_is_lossy_then_only_connections_go_there),
+		cmocka_unit_test(
+			test_search_when_the_tunnel_is_narrow_then_only_small_datagrams_go_there),
 		cmocka_unit_test(test_edge_when_row_has_formers_then_only_datagrams_are_marked),
 		cmocka_unit_test(
 			test_search_when_a_distant_flow_is_listed_then_only_that_one_is_sought),

@@ -180,11 +180,7 @@ class Oracle:
         if self.has("max-conns=4") and is_full:
             return False
         # The last release does not measure the path MTU.
-        # With udp_suspect=stay, datagrams keep seeking their flows on a narrow path.
-        is_kept = EDGE in self.case.mesh.old or self.has(
-            "udp_suspect=stay protocol=udp"
-        )
-        if is_kept and self.case.fault.name.startswith("tunnel-mtu"):
+        if EDGE in self.case.mesh.old and self.case.fault.name.startswith("tunnel-mtu"):
             return False
         return self.working and self.has("eject!=1 panic=default") and not self.is_old
 
