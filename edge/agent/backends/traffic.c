@@ -33,6 +33,11 @@ static uint32_t dropped_answers(const struct own_backend *o, const struct own_po
 
 	if (o->way.ifindex)
 		return 0;
+	/* The host only forwards a pod's answers. Without a check, it answers a datagram itself, with "time exceeded". */
+	if (model_is_node_port(&o->model.port_map))
+		return p->record.l4_proto == IPPROTO_UDP && !p->is_checked
+			       ? t->sign[DP_SIGN_PROBE_ANSWERED]
+			       : 0;
 	if (p->record.l4_proto == IPPROTO_UDP)
 		return t->sign[DP_SIGN_PROBE_ANSWERED] + refused;
 	return ip_is_v4(&o->model.addr) ? refused : 0;

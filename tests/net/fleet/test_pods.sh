@@ -18,4 +18,6 @@ faults=(
 	'calm-only-protocol-scan,protocol=udp'
 	calm-only-allow-list-drop
 )
-KIND=fleet CASE=${faults[*]/#/place=kubernetes,fault=} exec python3 -B tests/fleet
+# The pods' refusals must not hide the send errors of an application on their host.
+neighbours='fault=postrouting-drop,protocol=udp,check=request place=kubernetes,fault=app-quits,scope=region,far=none'
+KIND=fleet CASE="${faults[*]/#/place=kubernetes,fault=} $neighbours" exec python3 -B tests/fleet
