@@ -199,6 +199,52 @@ static void inherit_all(const struct plan_work *w, struct plan_block *old, uint3
 	}
 }
 
+/* Do the maps have this backend or its node as down? */
+static bool was_down(const struct plan_work *w, size_t view_idx)
+{
+	const struct plan_backend_ent *backend;
+	const struct plan_node_ent *node;
+	struct plan_backend_key key;
+
+	plan_backend_key_of(w->view, view_idx, &key);
+	backend = plan_find_backend(w->old, &key);
+	node = plan_find_node(w->old, &key.node);
+	return backend && node &&
+	       (DP_BE_STATE(backend->word) == DP_BE_DEAD || node->value.state != DP_NODE_UP);
+}
+
+/* Marks the backends that this plan brings back, by dp_backend index. *ret_is_back stays NULL if there is none. */
+static int find_returning(const struct plan_work *w, const struct route_entry *e,
+			  bool **ret_is_back)
+{
+	for (size_t k = 0; k < e->used_count; k++) {
+		if (plan_node_state(&w->view->node[e->used_node[k]]) != DP_NODE_UP ||
+		    !was_down(w, e->used[k]))
+			continue;
+		if (!*ret_is_back)
+			*ret_is_back = calloc((size_t)w->old->sizes.backends + 1, sizeof(bool));
+		if (!*ret_is_back)
+			return -ENOMEM;
+		(*ret_is_back)[w->backend_idx[e->used[k]]] = true;
+	}
+	return 0;
+}
+
+/* An owner can fail and return between two plans. No table then names the substitute that has taken its new flows. */
+static void inherit_substitute(const struct plan_work *w, const struct plan_block *old,
+			       const bool *is_back, uint32_t i, union plan_row *next)
+{
+	for (uint32_t try = 1; try <= DP_SUBST_TRIES; try++) {
+		uint32_t idx = plan_row_field(old, PLAN_OWNER, dp_row_subst(i, try, old->count));
+
+		if (!plan_loser_at(w, idx).bits || is_back[idx])
+			continue;
+		add_former(w, idx, next);
+		next->past.changed_s = plan_second(w->now_ms);
+		return;
+	}
+}
+
 /* A service that had no table may still have flows on its drained backends. */
 static uint32_t drained_formers(const struct plan_work *w, const struct route_entry *e)
 {
@@ -290,9 +336,12 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e,
 	bool is_any_cut = has_substitutes(w, e);
 	union plan_row *row = malloc(count * sizeof(*row));
 	uint64_t forget_ms = UINT64_MAX;
+	bool *is_back = NULL;
 
-	if (!row)
+	if (!row || (is_same && find_returning(w, e, &is_back))) {
+		free(row);
 		return -ENOMEM;
+	}
 	for (uint32_t i = 0; i < count; i++) {
 		union plan_row has = row_at(old, i, count);
 		union plan_row was = is_replay ? row_before(w, e, i, count) : has;
@@ -313,6 +362,8 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e,
 		} else if (old) {
 			inherit_all(w, old, i, count, keep_s, &next);
 		}
+		if (is_back && has.row.owner == next.row.owner && is_back[next.row.owner])
+			inherit_substitute(w, old, is_back, i, &next);
 		if (drained || (missed & ~plan_loser_at(w, next.row.owner).bits)) {
 			next.row.formers |= drained | missed;
 			next.past.changed_s = plan_second(w->now_ms);
@@ -326,6 +377,7 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e,
 	}
 	*ret_rows = is_same ? plan_block_ref(old) : plan_block_pack(row, count);
 	*ret_forget_ms = forget_ms;
+	free(is_back);
 	free(row);
 	return *ret_rows ? 0 : -ENOMEM;
 }

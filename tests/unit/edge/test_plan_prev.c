@@ -431,6 +431,34 @@ static void test_diff_when_tunnel_is_lossy_then_rows_remember_substitutes(void *
 	plan_state_free(g.s);
 }
 
+static void test_diff_when_owner_was_down_between_plans_then_substitutes_are_formers(void **state)
+{
+	(void)state;
+	for (int is_node = 0; is_node < 2; is_node++) {
+		char key[MODEL_KEY_MAX];
+		struct plan_op op;
+		struct edge g;
+
+		edge_init(&g, 3, 0);
+		step(&g, 0);
+		route_backend_key(&g.backend[1], key);
+		assert_true(is_node ? plan_node_down(g.s, &g.node[1].id, &op)
+				    : plan_backend_down(g.s, &g.node[1].id, key, &op));
+		step(&g, 50);
+		step(&g, PLAN_PREV_MS - 2000);
+		for (uint32_t i = 0; i < g.rows; i++) {
+			const struct node_id *id = &g.node[substitute(&g, i, 2) - 1].id;
+
+			assert_int_equal(g.mem[DP_TABLE_OFFSET(g.svc.table) + i].formers,
+					 g.owner[i] == 2 ? dp_former_bits(plan_node_num(id)) : 0);
+		}
+		step(&g, 3000);
+		for (uint32_t i = 0; i < g.rows; i++)
+			assert_int_equal(g.mem[DP_TABLE_OFFSET(g.svc.table) + i].formers, 0);
+		plan_state_free(g.s);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -447,6 +475,8 @@ int main(void)
 		cmocka_unit_test(
 			test_diff_when_tunnel_is_cut_then_rows_remember_substitutes_beyond_it),
 		cmocka_unit_test(test_diff_when_tunnel_is_lossy_then_rows_remember_substitutes),
+		cmocka_unit_test(
+			test_diff_when_owner_was_down_between_plans_then_substitutes_are_formers),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
