@@ -383,6 +383,17 @@ static void list_while_refused(const struct problem_list *local, struct problem_
 			problem_insert(all, &local->entry[i]);
 }
 
+/* A service's backends may be in a region whose summary is still on its way. */
+static void omit_unserved(struct problem_list *l)
+{
+	size_t kept = 0;
+
+	for (size_t i = 0; i < l->count; i++)
+		if (l->entry[i].id != PROBLEM_NO_BACKEND)
+			l->entry[kept++] = l->entry[i];
+	l->count = kept;
+}
+
 static void update_problems(struct agent *a)
 {
 	struct agent_status *st = &a->shell->status;
@@ -416,6 +427,8 @@ static void update_problems(struct agent *a)
 		problems_of_mesh(&facts, &st->of_view, &local, &st->all);
 	}
 	problem_list_clear(&local);
+	if (agent_regions_are_awaited(a))
+		omit_unserved(&st->all);
 	if (has_started(a))
 		problems_announce(a, &st->open, &st->all);
 }

@@ -125,6 +125,21 @@ void agent_region_cut_problem(struct problem_list *l, const char *one, const cha
 		    other);
 }
 
+bool agent_regions_are_awaited(const struct agent *a)
+{
+	size_t count = gossip_core_region_count(a->core);
+	struct gossip_region g;
+
+	if (!a->cfg.has_regions || agent_now_ms(a) > a->opened_ms + BEHIND_MS)
+		return false;
+	for (size_t i = 0; i < count; i++) {
+		gossip_core_region_at(a->core, i, &g);
+		if (!g.is_own && !g.has_value)
+			return true;
+	}
+	return count <= 1 && a->cfg.has_seeds;
+}
+
 void agent_regions_problems(const struct agent *a, bool is_local, struct problem_list *l)
 {
 	struct gossip_region g, other;
