@@ -190,7 +190,9 @@ static int read_appended(struct mesh_setup *s, struct err *e)
 	size_t len = f ? fread(s->appended, 1, sizeof(s->appended), f) : 0;
 	int rc = 0;
 
-	if (name && (!f || ferror(f)))
+	if (!name)
+		return 0;
+	if (!f || ferror(f))
 		rc = err_set(e, -errno, "--append: cannot read %.100s: %s", name, strerror(errno));
 	else if (len == sizeof(s->appended) || strlen(s->appended) != len)
 		rc = err_set(e, -EINVAL, "--append: expected text of less than %zu bytes in %.100s",
