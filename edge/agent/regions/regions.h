@@ -48,9 +48,9 @@ bool agent_regions_find(const struct agent *a, const char *name, struct gossip_m
 struct model_backend agent_regions_backend(const struct agent *a, const struct route_backend *b);
 
 /* ---- regions_status.c */
-/* is_local: those that only this node can see, else those that its whole region finds. */
 /* Has this node just started, and may it still lack the summary of another region? */
 bool agent_regions_are_awaited(const struct agent *a);
+/* is_local: those that only this node can see, else those that its whole region finds. */
 void agent_regions_problems(const struct agent *a, bool is_local, struct problem_list *l);
 /* The names of the two regions are in alphabetical order. */
 void agent_region_cut_problem(struct problem_list *l, const char *one, const char *other);
