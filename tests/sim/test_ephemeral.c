@@ -166,6 +166,29 @@ static void test_summary_when_nodes_are_forgotten_then_other_regions_take_the_ne
 	sim_seeds(2, forget_with_summaries);
 }
 
+static void join_after_a_departure(uint64_t seed)
+{
+	struct sim *s = start(seed, true, 8);
+	struct gossip_member m;
+
+	sim_off(s, 5);
+	run(s, 8000);
+	set_tenure(s, 2, 5, GOSSIP_FORGOTTEN);
+	sim_start(s, 8);
+	for (int i = 0; i < 100; i++) {
+		run(s, 100);
+		assert_false(gossip_core_member_get(s->node[8].core, &s->node[5].id, &m));
+	}
+	converge(s);
+	sim_free(s);
+}
+
+static void test_node_when_it_joins_then_other_regions_name_no_forgotten_node(void **state)
+{
+	(void)state;
+	sim_seeds(2, join_after_a_departure);
+}
+
 /* The new node knows no departure, and its summary has lower sums than the one that the other regions hold. */
 static void replace_a_region(uint64_t seed)
 {
@@ -359,6 +382,7 @@ static void test_region_when_its_lowest_node_only_sends_then_its_neighbour_count
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_node_when_it_joins_then_other_regions_name_no_forgotten_node),
 		cmocka_unit_test(
 			test_node_when_forgotten_at_different_times_then_digests_agree_and_it_stays_away),
 		cmocka_unit_test(

@@ -79,11 +79,21 @@ static void add_rumours(struct gossip_core *c, struct wire_out *o, const struct 
 	}
 }
 
-static void add_cards_of(struct wire_out *o, const struct region *r, const struct node_id *not_id)
+/* A silent node may be one that its region has forgotten. The stranger gets its card only if no other node there is heard. */
+static void add_cards_of(const struct gossip_core *c, struct wire_out *o, const struct region *r,
+			 const struct node_id *not_id)
 {
-	for (size_t i = 0; i < REGION_SLOTS; i++)
-		if (r->slot[i].m && node_id_cmp(&r->slot[i].m->id, not_id) != 0)
-			(void)wire_add_card(o, &r->slot[i].m->card);
+	const struct region_slot *s, *end = r->slot + REGION_SLOTS;
+	bool is_any_heard = false;
+
+	for (s = r->slot; s < end; s++)
+		is_any_heard |= region_is_heard(c, s) && node_id_cmp(&s->m->id, not_id) != 0;
+	for (s = r->slot; s < end; s++) {
+		if (!s->m || !node_id_cmp(&s->m->id, not_id))
+			continue;
+		if (!is_any_heard || !s->m->heard_ms || region_is_heard(c, s))
+			(void)wire_add_card(o, &s->m->card);
+	}
 }
 
 static void add_state(struct gossip_core *c, struct wire_out *o)
@@ -155,7 +165,7 @@ static void answer(struct gossip_core *c, struct region *r, struct region_slot *
 	if (msg->flags & WIRE_F_STRANGER) {
 		add_own_cards(c, &o, true);
 		if (r)
-			add_cards_of(&o, r, id);
+			add_cards_of(c, &o, r, id);
 		add_rumours(c, &o, r);
 	}
 	wire_list_end(&o);
