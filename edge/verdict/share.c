@@ -560,7 +560,7 @@ struct verdict_share verdict_history_inherit(const struct verdict_history *h, fl
 		widen(&w, &h->span[i], now_ms);
 	s = describe(&w, expected, now_ms);
 	/* The long polls of the sibling's clients may all come at once. */
-	is_steady = s.is_witnessed && s.is_lasting && s.evidence >= PROOF_EVIDENCE;
+	is_steady = s.is_lasting && s.evidence >= PROOF_EVIDENCE;
 	if (s.evidence < DOUBT_EVIDENCE || (s.served && expected < RESTORED && !is_steady))
 		return (struct verdict_share){0};
 	s.shortfall = VERDICT_SHARE_FELL;

@@ -302,12 +302,14 @@ static void test_long_polls_and_the_flows_of_a_drained_sibling_hide_no_partial_l
 	}
 }
 
-static void test_a_pinned_client_with_long_polls_leaves_a_lossy_heir(void **state)
+static void test_pinned_clients_with_long_polls_leave_a_lossy_heir(void **state)
 {
-	const struct scene s = {REAL(20, 1), {CLIENTS(10, 1), .bytes = BYTES, .delay_ms = 15000}};
-
 	(void)state;
 	for (long seed = 0; seed < 2 * seeds(); seed++) {
+		const unsigned clients = seed % 2 ? 1 : CROWD;
+		const struct scene s = {REAL(20, clients),
+					{CLIENTS(10, clients), .bytes = BYTES, .delay_ms = 15000}};
+
 		world_begin("NSf", true, seed);
 		(void)world_run(10, s.real, s.other);
 		world_set_loss(0.8);
@@ -453,7 +455,7 @@ int main(void)
 		cmocka_unit_test(test_clients_with_long_polls_leave_a_lossy_heir),
 		cmocka_unit_test(
 			test_long_polls_and_the_flows_of_a_drained_sibling_hide_no_partial_loss),
-		cmocka_unit_test(test_a_pinned_client_with_long_polls_leaves_a_lossy_heir),
+		cmocka_unit_test(test_pinned_clients_with_long_polls_leave_a_lossy_heir),
 		cmocka_unit_test(
 			test_one_reply_in_five_does_not_end_the_report_of_the_only_backend),
 		cmocka_unit_test(test_a_hang_that_looks_like_junk_is_proved_again_ever_less_often),
