@@ -9,7 +9,7 @@
 # Comment lines in a script change how it runs:
 #   # Alone: why       before all others, with only idle tests beside it
 #   # Idle: why        it reads no clock, so it runs beside the others at idle priority; so do the simulator's tests,
-#                      and the unit tests of plans, routes and verdicts
+#                      and the long unit tests that is_idle names
 #   # Places: N: why   it counts as N jobs
 #   # Limit: N s: why  it may take N seconds
 #   # Builds: FOLDER: what    the later tests in FOLDER start when it has passed; only one script can have this line
@@ -37,7 +37,14 @@ describe() { # ARG
 	done <<<"$(grep -E '^# (Alone|Idle|Places|Limit|Builds|Meshes): ' "$path")"
 }
 has_line() { [ -n "${lines[$1 $2]:-}" ]; } # ARG WORD
-is_idle() { [[ $1 =~ /sim/|/unit/edge/test_(plan|route|verdict) ]] || has_line "$1" Idle; } # ARG
+is_idle() { # ARG
+	case $1 in
+	*/sim/* | */unit/cmd/test_files | */unit/gossip/test_core) ;;
+	*/unit/edge/*) [[ $1 =~ /test_(plan|route|verdict) ]] ;;
+	*/unit/agent/*) [[ $1 =~ /test_agent_(changes|flows|history|leases|maps|records|update)$ ]] ;;
+	*) has_line "$1" Idle ;;
+	esac
+}
 
 # Its output goes to its log; the exit code, the seconds and the CPU seconds go to a file beside the log.
 run_one() { # ARG
