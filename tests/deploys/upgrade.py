@@ -21,6 +21,10 @@ from services import Service, settle
 WORKERS = ["fra-2", "fra-3", "fra-4"]
 # This release remembers a row's owner only after the owner has had the row for 30 s.
 OWNER_COUNTS_S = {"d7efd4c": 32}
+# The busy flows take turns, so that packets are frequent but do not saturate the CPUs.
+# A round must stay shorter than the second after which a flow counts as silent.
+TURNS = 10
+TURN_S = 0.05
 
 
 class Traffic:
@@ -35,11 +39,14 @@ class Traffic:
     def run(self):
         while not self.is_stopped:
             began = time.monotonic()
-            flows.expect_all("busy flows", lambda flow: flow.ask(), self.busy)
+            for turn in range(TURNS):
+                flows.expect_all(
+                    "busy flows", lambda f: f.ask(), self.busy[turn::TURNS]
+                )
+                lab.sleep_until(began + (turn + 1) * TURN_S)
             new = flows.open_flows(UdpFlow, self.service, 10)
             flows.expect_finished("new UDP flows", new)
             self.rounds += 1
-            lab.sleep_until(began + 0.1)
 
     def passed(self, what):
         """Wait for a whole round of traffic after a step."""
