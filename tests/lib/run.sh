@@ -8,6 +8,7 @@
 # single CPU. Unless JOBS is set, up to five further tests start while a third of the CPU time is unused.
 # Comment lines in a script change how it runs:
 #   # Alone: why       before all others, with only idle tests beside it
+#   # Paired: why      like Alone, but it needs so little CPU time that two such tests run together
 #   # Idle: why        it reads no clock, so it runs beside the others at idle priority; so do the simulator's tests,
 #                      and the long unit tests that is_idle names
 #   # Places: N: why   it counts as N jobs
@@ -34,7 +35,7 @@ describe() { # ARG
 	[[ $path = *.sh ]] || return 0
 	while read -r _ word text; do
 		lines[$1 ${word%:}]=$text
-	done <<<"$(grep -E '^# (Alone|Idle|Places|Limit|Builds|Meshes): ' "$path")"
+	done <<<"$(grep -E '^# (Alone|Paired|Idle|Places|Limit|Builds|Meshes): ' "$path")"
 }
 has_line() { [ -n "${lines[$1 $2]:-}" ]; } # ARG WORD
 is_idle() { # ARG
@@ -155,7 +156,7 @@ RUN_CACHE=$(mktemp -d) || exit 1 # for what several tests would otherwise each b
 export RUN_CACHE
 trap 'umount "$BF_KEEP" 2>/dev/null; rmdir "$BF_KEEP"; rm -rf "$RUN_CACHE"' EXIT
 mount -t bpf bpf "$BF_KEEP" 2>/dev/null || export -n BF_KEEP # not root: each loads its own, or skips
-tests=() alone=() idle=() waiting=()
+tests=() alone=() paired=() idle=() waiting=()
 for arg; do
 	tests+=("$arg")
 	describe "$arg"
@@ -172,6 +173,8 @@ enqueue() { # ARG...
 			idle+=("$arg") places[$arg]=0
 		elif has_line "$arg" Alone; then
 			alone+=("$arg") places[$arg]=$jobs
+		elif has_line "$arg" Paired; then
+			paired+=("$arg") places[$arg]=$jobs
 		else
 			waiting+=("$arg") n=${lines[$arg Places]:-1}
 			places[$arg]=${n%%:*}
@@ -225,10 +228,19 @@ start_alone() {
 	start "${alone[0]}"
 	alone=("${alone[@]:1}")
 }
-# One idle test runs beside the others, and two beside a test that runs alone. When these are done, idle tests take all places.
+start_paired() {
+	local arg
+	[ ${#paired[@]} -gt 0 ] && [ $taken -le $((jobs > 2 ? jobs : 0)) ] || return 1
+	for arg in "${running[@]}"; do [ "${places[$arg]}" -eq 0 ] || has_line "$arg" Paired || return 1; done
+	start "${paired[0]}"
+	paired=("${paired[@]:1}")
+}
+# One idle test runs beside the others, and two beside tests that run alone or paired. When these are done, idle tests take all places.
 start_idle() {
 	local arg room=1
-	for arg in "${running[@]}"; do ! has_line "$arg" Alone || room=2; done
+	for arg in "${running[@]}"; do
+		if has_line "$arg" Alone || has_line "$arg" Paired; then room=2; fi
+	done
 	[ $((${#waiting[@]} + ${#alone[@]} + taken)) -gt 0 ] || room=$jobs
 	for arg in "${running[@]}"; do [ "${places[$arg]}" -gt 0 ] || room=$((room - 1)); done
 	[ ${#idle[@]} -gt 0 ] && [ $room -gt 0 ] || return 1
@@ -237,8 +249,8 @@ start_idle() {
 }
 sample_cpu
 has_spare_cpu=0 # The first sample covers the time since the boot.
-while [ $((${#waiting[@]} + ${#alone[@]} + ${#idle[@]} + ${#running[@]})) -gt 0 ]; do
-	start_alone || start_next || start_extra || start_idle || reap
+while [ $((${#waiting[@]} + ${#alone[@]} + ${#paired[@]} + ${#idle[@]} + ${#running[@]})) -gt 0 ]; do
+	start_alone || start_paired || start_next || start_extra || start_idle || reap
 done
 # Last, so that a log of which only the end is kept names them.
 if [ "$failed" -gt 0 ]; then printf 'failed:\n' && printf '%s\n' "${failures[@]}"; fi

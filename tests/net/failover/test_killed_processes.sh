@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Daemons killed with -9 lose no packet; a backend killed with -9 loses few; a TCP connection held for a minute does not
 # notice that another backend died.
-# Alone: not one packet may be lost under load.
-# Long: it runs alone, under load
+# Paired: not one packet may be lost under load.
+# Long: other tests wait for it
 . tests/net/net.sh
 LAB_TIMERS=real # a killed daemon must not make its node suspect
 

@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # A node's edge.db is damaged, or deleted while edged doesn't run: its backends come back from the other nodes, and no query is
 # lost meanwhile.
-# Alone: not one packet may be lost under load.
-# Long: it runs alone, under load
+# Paired: not one packet may be lost under load.
+# Long: other tests wait for it
 . tests/net/net.sh
 LAB_TIMERS=real # a restart must not make the node suspect
 

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Layer 2 takeovers under queries and open connections, by SEED, for MINUTES (make soak KIND=layer2). No connection may break, and only
 # a fault that cuts the holder off may cost queries.
-# Alone: a lost query has to be the fault's doing.
+# Paired: a lost query has to be the fault's doing.
 # Limit: 7200 s: an hour of it, and what it takes to begin and end
 # Long: a soak
 . tests/net/net.sh

@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Programs of another ABI take over from those that run, one daemon after the other, under traffic: no query is lost, a
 # connection goes on, both are told what is missing meanwhile. And back again.
-# Alone: not one packet may be lost under load.
-# Long: it runs alone, under load
+# Paired: not one packet may be lost under load.
+# Long: other tests wait for it
 . tests/net/net.sh
 LAB_TIMERS=real # an upgrade must not make the node suspect
 
