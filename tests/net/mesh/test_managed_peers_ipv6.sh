@@ -66,7 +66,8 @@ for f in IPv4 IPv6; do
 done
 kill $JUDGE
 wait $JUDGE 2>/dev/null
-packets() { tshark -r "$LAB_DIR/mesh.pcap" -Y "$1" 2>/dev/null | wc -l; }
+# Reassembling the downloads would take several seconds.
+packets() { tshark --disable-protocol tcp -r "$LAB_DIR/mesh.pcap" -Y "$1" 2>/dev/null | wc -l; }
 gre6() { [ "$(packets 'ipv6.nxt == 47 && gre.key')" -gt 0 ]; }
 no_gre4() { is "$(packets 'ip.proto == 47')" 0; }
 ok 'GRE with key, IPv6 outside' gre6
