@@ -13,6 +13,7 @@ static void configure(struct agent_config *c)
 
 #define FAKE_CONFIGURE configure
 #include "tests/unit/agent/agent_fake.h"
+#include "tests/unit/lib/scale.h"
 
 #define HOUR_S 3600
 #define SWEPT_S 31
@@ -368,7 +369,7 @@ static void test_bans_when_100000_end_with_a_node_off_then_nothing_is_left(void 
 	size_t rows = 0;
 
 	node_start(*state, false);
-	end_bans_with_a_node_off(100000);
+	end_bans_with_a_node_off(SCALED(100000));
 	assert_int_equal(slots_after_sweep(0), 0);
 	assert_int_equal(records_of(MODEL_KIND_CLOCK) + records_of(RECORD_KIND_SWEEP), 2);
 	assert_in_range(current->core->records->rec_count, 1, 8);

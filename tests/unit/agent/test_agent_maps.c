@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* What the agent makes of records and checks: the maps, and what edgefwd is told; both are memory. */
 #include "tests/unit/agent/agent_fake.h"
+#include "tests/unit/lib/scale.h"
 
 /* The state that maps hold for the one backend, or -1. */
 static int word_state(void)
@@ -430,11 +431,12 @@ static unsigned int compute_cpu_ms(void)
 
 static void test_compute_when_100_services_then_within_the_budget(void **state)
 {
+	const unsigned int services = SCALED(100);
 	unsigned int cpu_ms;
 	struct agent_view v;
 
 	node_ready(*state);
-	for (unsigned i = 0; i < 100; i++) {
+	for (unsigned i = 0; i < services; i++) {
 		char name[16], vip[32];
 		struct model_service s;
 
@@ -450,13 +452,12 @@ static void test_compute_when_100_services_then_within_the_budget(void **state)
 	}
 	cpu_ms = compute_cpu_ms();
 	agent_look(current->agent, &v);
-	assert_int_equal(v.view->backend_count, 1000);
-	print_message("100 services, 1000 backends: %u ms of CPU, nothing changed\n", cpu_ms);
+	assert_int_equal(v.view->backend_count, 10 * services);
+	print_message("%u services: %u ms of CPU, nothing changed\n", services, cpu_ms);
 	agent_backend_drain(current->agent, "s7/10.80.0.1:8003", true, &by_me, &by_root);
 	expect(0, "");
 	cpu_ms = compute_cpu_ms();
 	print_message("one backend drained: %u ms of CPU\n", cpu_ms);
-	/* The limit leaves room for the sanitizers. */
 	assert_true(cpu_ms < 500);
 	node_stop(*state);
 }
