@@ -80,9 +80,10 @@ demo: deps
 	$(Q)OUT=$(OUT) tests/lab/demo.sh $(ARGS)
 
 test: ## install what is missing, build, lint, run the quick tests (ALL=1: those of test-long too, in the same run)
+# In a run of all tests, lint is an idle job, so that the tests need not wait for it.
 test: deps
-	$(Q)$(MAKE) --no-print-directory $(if $(ALL),test-deps) lint lab $(call programs_of,$(if $(ALL),$(TESTS),$(QUICK)))
-	$(Q)$(MAKE) --no-print-directory $(if $(ALL),check,check-quick) REQUIRE=bpf,net
+	$(Q)$(MAKE) --no-print-directory $(if $(ALL),test-deps $(BENCH_SKEL),lint) lab $(call programs_of,$(if $(ALL),$(TESTS),$(QUICK)))
+	$(Q)$(MAKE) --no-print-directory $(if $(ALL),check ALSO='lint=tests/lib/lint.sh $(ALSO)',check-quick) REQUIRE=bpf,net
 
 # Each test installs what it needs, and reports a failure to do so. But each run of apt costs ten CPU seconds, so a run of
 # all tests first installs their packages together, beside the build.

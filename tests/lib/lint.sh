@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Formatting and cheap static checks over what git tracks (without git: over what is there), and linters over what is new.
 # Prints only what is wrong. lint.sh [BASE]: see lint_new.sh.
+# Idle: linters read no clock
 set -u
 bad=0
 files() { # PATTERN...
