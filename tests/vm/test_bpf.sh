@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# All of tests/bpf on Debian's own kernel, in an emulated machine (vm.sh). That kernel lets XDP leave metadata: where the kernel
+# The tests of tests/bpf on Debian's own kernel, in an emulated machine (vm.sh). That kernel lets XDP leave metadata: where the kernel
 # that runs the other tests doesn't, what hangs on it is shown here. A skip is a failure. All kinds of cases, fewer of each where
 # chance or a flood makes them: SEEDS, WALKS, FLOOD, PACKETS.
 # Places: 3: the emulated machine has two busy processors
@@ -31,6 +31,8 @@ run_all() { for source; do run "$OUT/${source%.c}"; done; } # SOURCE...
 # sequence has its own kind of programs, and the tests that need both kinds come last.
 plain=() live=() both=()
 for source in tests/bpf/test_*.c; do
+	# It would spend a minute on three more loads of programs that the other tests verify and run here.
+	[ "$source" != tests/bpf/test_second_views.c ] || continue
 	case $(<"$source") in
 	*bpf_live.h* | *bf_only*) live+=("$source") ;;
 	*far_cells.h*) both+=("$source") ;;
