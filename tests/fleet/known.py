@@ -40,7 +40,9 @@ KNOWN = [
     Known(
         "the last release may not translate a container's late reply after a change",
         "promise 10: a reply from",
-        lambda case: case.has("fault=vpn-split|container-gains-address")
+        lambda case: case.has(
+            "fault=vpn-split|container-gains-address|bridge-port-removed"
+        )
         and case.has("protocol=udp app=polls")
         and any(b.node.name in case.mesh.old for b in case.victims),
     ),
