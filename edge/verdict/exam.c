@@ -122,8 +122,11 @@ static struct verdict_finding examine_tcp(const struct verdict_port *p,
 	bool is_witnessed = p->fault || verdict_port_is_witnessed(p, now_ms);
 	bool has_backlog =
 		x->queued && x->queued_before; /* a health check waits there only briefly */
+	/* Recent refusals explain more than drops of only some probes. */
+	bool has_drops = x->drops && (x->drops >= sign[DP_SIGN_PROBE_SENT] || x->flood_drops ||
+				      now_ms >= p->past.refused_ms + UNREACHABLE_MS);
 	/* The kernel drops a half-open socket whose SYN-ACK is rejected, or has no route or next hop. */
-	bool is_abandoned = x->drops && !x->flood_drops && !has_backlog &&
+	bool is_abandoned = has_drops && !x->flood_drops && !has_backlog &&
 			    (is_witnessed ||
 			     (sign[DP_SIGN_PROBE_SENT] && x->drops >= sign[DP_SIGN_PROBE_SENT]));
 
@@ -132,7 +135,7 @@ static struct verdict_finding examine_tcp(const struct verdict_port *p,
 		return MEASURED(FAULT_REPLY_LOST);
 	if (sign[DP_SIGN_ACCEPTED] || sign[DP_SIGN_PROBE_ANSWERED])
 		return p->fault && p->fault != FAULT_MUTE ? NOTHING : unproven(p);
-	if (!sign[DP_SIGN_PROBE_SENT] || x->drops || has_backlog)
+	if (!sign[DP_SIGN_PROBE_SENT] || has_drops || has_backlog)
 		return NOTHING;
 	return MEASURED(stopped_inbound(p, x));
 }
@@ -166,6 +169,12 @@ void verdict_note_send_errors(struct verdict_port *p, int64_t count, uint64_t si
 static bool is_forwarded(const struct verdict_port *p, const struct verdict_exam *x)
 {
 	return !x->is_answer_due && p->round.sign[DP_SIGN_PROBE_ANSWERED];
+}
+
+bool verdict_may_be_diverted(const struct verdict_port *p, uint64_t now_ms)
+{
+	return p->past.unreachable_ms &&
+	       (p->fault == FAULT_SILENT || now_ms < p->past.unreachable_ms + UNREACHABLE_MS);
 }
 
 /* Why a UDP port that gets requests has no replies. */
@@ -245,7 +254,7 @@ static struct verdict_finding examine_udp(const struct verdict_port *p,
 
 	if ((x->is_answer_due && sign[DP_SIGN_PROBE_ANSWERED]) ||
 	    (is_found && fault_is_refusal(p->fault)) ||
-	    (x->has_arrived && p->fault == FAULT_SILENT))
+	    (x->has_arrived && p->fault == FAULT_SILENT && !is_forwarded(p, x)))
 		return NOTHING;
 	if (is_forwarded(p, x) && now_ms < p->past.unreachable_ms + UNREACHABLE_MS)
 		return INFERRED(FAULT_SILENT);

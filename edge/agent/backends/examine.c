@@ -179,6 +179,14 @@ static bool is_answer_due(const struct own_port *p)
 	return p->record.l4_proto == IPPROTO_TCP || p->is_checked;
 }
 
+/* Arrival probes have one source port, so connection tracking can take them past a new NAT rule. A probe from a new port meets it. */
+static bool seeks_nat_rule(const struct own_port *p)
+{
+	return p->exam->has_arrived && !is_answer_due(p) &&
+	       !p->record.round.sign[DP_SIGN_PROBE_ANSWERED] &&
+	       verdict_may_be_diverted(&p->record, p->exam->began_ms);
+}
+
 /* The counter DP_SIGN_PROBE_SENT shows whether a probe was delivered, so errors are ignored here. */
 static void send_probe(struct own_backend *o, const struct own_port *p,
 		       const struct ip_addr *source, uint8_t tcp_flags)
@@ -204,6 +212,11 @@ static void send_probe(struct own_backend *o, const struct own_port *p,
 	if (!vip)
 		return;
 	via = agent_path_carrier(o->agent, vip);
+	if (seeks_nat_rule(p)) {
+		packet.is_undeliverable = true;
+		(void)path_prober_send(&b->prober, b->mapw, via, o->model.token, &packet);
+		return;
+	}
 	if (is_answer_due(p)) {
 		(void)path_prober_send(&b->prober, b->mapw, via, o->model.token, &packet);
 		packet.sport =
@@ -257,7 +270,7 @@ static void exam_begin(struct own_backend *o, struct own_port *p, uint64_t now_m
 	}
 	verdict_port_exam_begin(r, now_ms);
 	/* If only strangers go unserved, their address tells an allow list from a mute application. */
-	if (r->l4_proto == IPPROTO_UDP && !r->share.served && !r->share.is_witnessed &&
+	if (r->l4_proto == IPPROTO_UDP && !r->share.is_witnessed &&
 	    r->share.shortfall == VERDICT_SHARE_FELL)
 		add_source(x, &r->past.stranger);
 	/* Without replies or a visible socket, only the check's datagram shows which clients are admitted. */
@@ -381,6 +394,8 @@ static void exam_step(struct own_backend *o, struct own_port *p, uint64_t now_ms
 		for (size_t i = 0; i < x->count; i++)
 			send_probe(o, p, &x->source[i], TH_ACK);
 		x->is_ack_sent = true;
+	} else if (x->resent < x->count && seeks_nat_rule(p)) {
+		send_probe(o, p, &x->source[x->resent++], 0);
 	} else if (now_ms >= x->end_ms) {
 		exam_end(o, p, now_ms);
 	}

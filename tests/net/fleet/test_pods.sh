@@ -20,4 +20,8 @@ faults=(
 )
 # The pods' refusals must not hide the send errors of an application on their host.
 neighbours='fault=postrouting-drop,protocol=udp,check=request place=kubernetes,fault=app-quits,scope=region,far=none'
+# The pods' rules turn connection tracking on, which must not hide a new NAT rule from the probes.
+neighbours+=' fault=prerouting-stale-dnat,protocol=udp,app=one-way'
+# One late reply must not make an allow list look like a partial loss.
+neighbours+=' fault=calm-only-allow-list-drop,protocol=udp,app=polls,rate=rare,check=request,max-conns=4'
 KIND=fleet CASE="${faults[*]/#/place=kubernetes,fault=} $neighbours" exec python3 -B tests/fleet

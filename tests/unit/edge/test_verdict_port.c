@@ -64,6 +64,7 @@ static const struct scene scenes[] = {
 	{"dropped in a container", FAULT_BLOCKED, UDP | NO_PROBES, {FOUND, .is_guest = true}},
 	{"rp_filter", FAULT_BLOCKED, ANSWERS_PROBES, {SELECTIVE_GUEST, .rp_drops = 1}},
 	{"rejected", FAULT_REJECTED, REFUSES, {FOUND}},
+	{"rejected beside a stray drop", FAULT_REJECTED, REFUSES, {FOUND, .drops = 1}},
 	{"a NAT rule leads nowhere", FAULT_SILENT, UDP | ANSWERS_PROBES, {FOUND}},
 	{"likewise, one-way", FAULT_SILENT, UDP | FRESH | ANSWERS_PROBES | NO_WAY, {FOUND}},
 	{"a VM has moved", FAULT_SILENT, UDP | NO_PROBES, {.is_guest = true}},
