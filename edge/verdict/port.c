@@ -347,7 +347,7 @@ static bool serves_again(const struct verdict_port *p, uint64_t now_ms)
 		return s->is_restored;
 	if (p->sibling.is_serving && p->sibling.share_count && !p->proof.is_weak)
 		return s->served >= 2 && !s->shortfall;
-	return s->served > (may_be_partial(p, now_ms) ? 1 : 0);
+	return s->served > (may_be_partial(p, now_ms) ? 1.0f : 0.0f);
 }
 
 static void end_fault_if_over(struct verdict_port *p, uint64_t now_ms)
