@@ -17,6 +17,10 @@ void core_on_member(struct gossip_core *c, const struct member_change *change)
 	}
 	if (!change->m)
 		return;
+	/* A node that returns without its disk asks for its records at once, so they must not wait for the next tenure. */
+	if (change->result == CARD_UPDATED && change->m->state == GOSSIP_ALIVE &&
+	    change->m->tenure == GOSSIP_DORMANT)
+		(void)member_set_tenure(c, change->m, GOSSIP_EPHEMERAL);
 	table_note_member(c, &change->m->id);
 	if (change->has_returned)
 		on_return(c, change->m);

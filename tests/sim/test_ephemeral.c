@@ -146,6 +146,30 @@ test_node_when_it_returns_then_collected_deletions_hold_and_its_writes_arrive(vo
 	sim_seeds(2, delete_while_away);
 }
 
+static void return_without_disk(uint64_t seed)
+{
+	struct sim *s = start(seed, seed / 2 % 2, NODES);
+
+	if (seed % 2)
+		sim_leave(s, 8);
+	sim_off(s, 8);
+	run(s, 8000);
+	sim_wipe(s, 8);
+	sim_start(s, 8);
+	assert_int_equal(sim_put(s, 8, SIM_KIND, "node", 1, true), 0);
+	sim_run(s, 2000); /* an agent updates the tenures only now and then */
+	run(s, 20000);
+	assert_int_equal(sim_get(s, 8, 8, SIM_KIND, "backend"), 8);
+	assert_int_equal(sim_get(s, 2, 8, SIM_KIND, "backend"), 8);
+	sim_free(s);
+}
+
+static void test_node_when_it_returns_without_its_disk_then_it_recovers_its_records(void **state)
+{
+	(void)state;
+	sim_seeds(4, return_without_disk);
+}
+
 static void forget_with_summaries(uint64_t seed)
 {
 	struct sim *s = start(seed, true, NODES);
@@ -382,6 +406,8 @@ static void test_region_when_its_lowest_node_only_sends_then_its_neighbour_count
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(
+			test_node_when_it_returns_without_its_disk_then_it_recovers_its_records),
 		cmocka_unit_test(test_node_when_it_joins_then_other_regions_name_no_forgotten_node),
 		cmocka_unit_test(
 			test_node_when_forgotten_at_different_times_then_digests_agree_and_it_stays_away),
