@@ -115,18 +115,22 @@ static enum fault stopped_inbound(const struct verdict_port *p, const struct ver
 		       : FAULT_BLOCKED;
 }
 
+/* Every connection waits briefly in the queue, so one look proves nothing. */
+static bool has_backlog(const struct verdict_exam *x)
+{
+	return x->queued && x->queued_before;
+}
+
 static struct verdict_finding examine_tcp(const struct verdict_port *p,
 					  const struct verdict_exam *x, uint64_t now_ms)
 {
 	const uint32_t *sign = p->round.sign;
 	bool is_witnessed = p->fault || verdict_port_is_witnessed(p, now_ms);
-	bool has_backlog =
-		x->queued && x->queued_before; /* a health check waits there only briefly */
 	/* Recent refusals explain more than drops of only some probes. */
 	bool has_drops = x->drops && (x->drops >= sign[DP_SIGN_PROBE_SENT] || x->flood_drops ||
 				      now_ms >= p->past.refused_ms + UNREACHABLE_MS);
 	/* The kernel drops a half-open socket whose SYN-ACK is rejected, or has no route or next hop. */
-	bool is_abandoned = has_drops && !x->flood_drops && !has_backlog &&
+	bool is_abandoned = has_drops && !x->flood_drops && !has_backlog(x) &&
 			    (is_witnessed ||
 			     (sign[DP_SIGN_PROBE_SENT] && x->drops >= sign[DP_SIGN_PROBE_SENT]));
 
@@ -135,7 +139,7 @@ static struct verdict_finding examine_tcp(const struct verdict_port *p,
 		return MEASURED(FAULT_REPLY_LOST);
 	if (sign[DP_SIGN_ACCEPTED] || sign[DP_SIGN_PROBE_ANSWERED])
 		return p->fault && p->fault != FAULT_MUTE ? NOTHING : unproven(p);
-	if (!sign[DP_SIGN_PROBE_SENT] || has_drops || has_backlog)
+	if (!sign[DP_SIGN_PROBE_SENT] || has_drops || has_backlog(x))
 		return NOTHING;
 	return MEASURED(stopped_inbound(p, x));
 }
@@ -430,7 +434,7 @@ static bool is_filtering(const struct verdict_port *p, const struct verdict_exam
 {
 	if (p->l4_proto == IPPROTO_TCP)
 		return p->past.unaccepted_ms > p->share.since_ms && !x->is_selective &&
-		       !x->queued && !p->silence.findings;
+		       !has_backlog(x) && !p->silence.findings;
 	if (x->is_guest)
 		return x->filtered || container_stop(p, x) == FAULT_BLOCKED;
 	return x->is_selective || verdict_shortfall_has_refusals(p);

@@ -91,6 +91,21 @@ static void begin_shortfall(unsigned traits)
 	port.round.sign[DP_SIGN_PROBE_SENT] = 1;
 }
 
+static void test_one_briefly_queued_connection_does_not_disprove_an_allow_list(void **state)
+{
+	struct verdict_exam exam = {ARRIVES, .queued = 1};
+
+	(void)state;
+	begin_shortfall(0);
+	port.share.is_witnessed = false;
+	port.sibling.share_max = port.sibling.share_sum = port.sibling.peer_share_max = 0.9f;
+	port.past.unaccepted_ms = now_ms;
+	port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
+	exam.queued_before = 2;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
+}
+
 static void test_an_allow_list_that_admits_half_is_no_fault_of_the_application(void **state)
 {
 	const struct verdict_exam exam = {ARRIVES};
@@ -528,6 +543,8 @@ static void test_late_polls_do_not_make_a_pods_allow_list_a_partial_loss(void **
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(
+			test_one_briefly_queued_connection_does_not_disprove_an_allow_list),
 		cmocka_unit_test(
 			test_replies_that_a_container_has_sent_are_not_blamed_on_its_application),
 		cmocka_unit_test(
