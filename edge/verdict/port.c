@@ -382,7 +382,9 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 		p->past.requested_ms = now_ms;
 	if (t->sign[DP_SIGN_REFUSED])
 		p->past.refused_ms = now_ms;
-	if (t->sign[DP_SIGN_ACKED] || t->sign[DP_SIGN_CLOSED] || t->sign[DP_SIGN_REPLY])
+	/* A blocked port still sends and repeats the replies of its earlier requests. */
+	if (t->sign[DP_SIGN_ACKED] || t->sign[DP_SIGN_CLOSED] ||
+	    (t->sign[DP_SIGN_REPLY] && p->fault != FAULT_BLOCKED))
 		p->past.acked_ms = now_ms;
 	/* After a fall, late replies may belong to earlier long polls. */
 	if (t->tally[DP_TALLY_SERVED] > (p->share.has_fallen ? t->tally[DP_TALLY_LATE] : 0))

@@ -106,6 +106,25 @@ static void test_one_briefly_queued_connection_does_not_disprove_an_allow_list(v
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
 }
 
+static void test_old_replies_do_not_hide_the_retest_of_a_port_that_gets_only_syns(void **state)
+{
+	const struct scene s = {.traits = ACCEPTS | ANSWERS_PROBES | NO_ACKS, .exam = {FOUND}};
+	const struct verdict_traffic flow = {.sign = {[DP_SIGN_OPENED] = 1,
+						      [DP_SIGN_ACCEPTED] = 1,
+						      [DP_SIGN_REQUEST] = 1,
+						      [DP_SIGN_REPLY] = 1},
+					     .tally = {[DP_TALLY_QUIET] = 1}};
+
+	(void)state;
+	begin(s.traits);
+	for (unsigned ms = 0; ms < 15000; ms += STEP_MS)
+		step(&s, !port.fault);
+	assert_int_equal(port.fault, FAULT_BLOCKED);
+	assert_true(verdict_port_trial_pct(&port, now_ms) > 1);
+	verdict_port_observe(&port, &flow, now_ms);
+	assert_int_equal(verdict_port_trial_pct(&port, now_ms), 1);
+}
+
 static void test_an_allow_list_that_admits_half_is_no_fault_of_the_application(void **state)
 {
 	const struct verdict_exam exam = {ARRIVES};
@@ -543,6 +562,8 @@ static void test_late_polls_do_not_make_a_pods_allow_list_a_partial_loss(void **
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(
+			test_old_replies_do_not_hide_the_retest_of_a_port_that_gets_only_syns),
 		cmocka_unit_test(
 			test_one_briefly_queued_connection_does_not_disprove_an_allow_list),
 		cmocka_unit_test(
