@@ -311,6 +311,7 @@ static void test_report_when_pods_are_gone_then_only_entries_with_backends_linge
 	assert_int_equal(result.refused, 1);
 	assert_false(result.is_lingering[0] || result.is_lingering[1]);
 	assert_true(result.is_lingering[2]);
+	node_stop(n);
 }
 
 int main(void)
@@ -324,10 +325,8 @@ int main(void)
 		TEST(test_apply_when_no_more_deletions_fit_then_nothing_changes),
 		TEST(test_apply_when_a_file_declares_then_it_is_the_files),
 		TEST(test_apply_when_at_random_then_the_second_time_nothing),
+		TEST(test_report_when_pods_are_gone_then_only_entries_with_backends_linger),
 #undef TEST
-		cmocka_unit_test_setup_teardown(
-			test_report_when_pods_are_gone_then_only_entries_with_backends_linger,
-			setup, teardown),
 	};
 
 	return cmocka_run_group_tests(tests, setup_net, NULL);
