@@ -362,13 +362,15 @@ static bool has_proven_shortfall(const struct verdict_port *p, const struct verd
 	const struct verdict_share *s = &p->share;
 	bool has_queue = (s->is_slow && s->served) || x->queued || x->drops;
 	bool is_own_loss = verdict_share_is_own_loss(s) || p->proof.share;
+	/* Unanswered requests make a port without a past look busy, and pinned clients never overflow from it. */
+	bool may_be_overloaded = has_queue || (x->is_busy && !(p->is_pinned && s->is_inherited));
 	bool retests_firewall = p->fault == FAULT_BLOCKED && p->trial_ms;
 
 	/* Ejecting a backend that serves as many clients as it can would overload its siblings in turn. */
 	if (s->keeps_pace && !p->fault && (x->is_busy || x->queued))
 		return false;
 	if (!retests_firewall && (s->served || (s->may_have_polls && p->round.has_served)) &&
-	    (is_own_loss ? x->is_busy && has_queue : x->is_busy || has_queue))
+	    (is_own_loss ? x->is_busy && has_queue : may_be_overloaded))
 		return false;
 	return verdict_is_below_siblings(p) ||
 	       (verdict_is_below_past(p) && (s->served || !is_check_answered(p, x)));

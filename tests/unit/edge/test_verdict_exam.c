@@ -453,6 +453,21 @@ static void test_lucky_siblings_do_not_make_a_run_of_long_polls_a_loss(void **st
 	assert_false(verdict_falls_short(&port));
 }
 
+static void test_the_heir_of_pinned_clients_is_overloaded_only_with_a_queue(void **state)
+{
+	struct verdict_exam exam = {ARRIVES, .is_busy = true};
+
+	(void)state;
+	begin_shortfall(UDP);
+	port.is_pinned = port.share.is_inherited = true;
+	port.share.loss_evidence = 0;
+	assert_true(verdict_examine(&port, &exam, now_ms).is_shortfall);
+	exam.drops = 5;
+	assert_false(verdict_examine(&port, &exam, now_ms).is_shortfall);
+	exam.is_busy = false;
+	assert_false(verdict_examine(&port, &exam, now_ms).is_shortfall);
+}
+
 static void test_a_busy_heir_that_serves_fewer_flows_than_before_is_not_overloaded(void **state)
 {
 	struct verdict_exam exam = {ARRIVES, .is_busy = true};
@@ -562,6 +577,7 @@ static void test_late_polls_do_not_make_a_pods_allow_list_a_partial_loss(void **
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_the_heir_of_pinned_clients_is_overloaded_only_with_a_queue),
 		cmocka_unit_test(
 			test_old_replies_do_not_hide_the_retest_of_a_port_that_gets_only_syns),
 		cmocka_unit_test(
