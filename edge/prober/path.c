@@ -21,6 +21,21 @@ struct path_stamp path_send(struct path *p, uint64_t now_ms)
 	return (struct path_stamp){.seq = ++p->seq, .sent_ms = (uint16_t)now_ms};
 }
 
+/* WireGuard holds pings back during a handshake, and then sends them all. They can end a silence, but they overstate the delay.
+ * Until a fresh ping is answered, each round trip therefore replaces all earlier ones. */
+static void note_answer(struct path *p, uint16_t seq, uint16_t rtt_ms)
+{
+	if (!p->answers) {
+		p->fresh_seq = (uint16_t)(p->seq + 1);
+		p->awaits_fresh = true;
+	}
+	for (unsigned int i = 0; p->awaits_fresh && i < PATH_RTTS; i++)
+		p->rtt_ms[i] = rtt_ms;
+	p->rtt_ms[p->answers++ % PATH_RTTS] = rtt_ms;
+	p->answered_seq = seq;
+	p->awaits_fresh &= (int16_t)(seq - p->fresh_seq) < 0;
+}
+
 bool path_answer(struct path *p, struct path_stamp stamp, uint64_t now_ms)
 {
 	uint16_t gap = (uint16_t)(stamp.seq - p->answered_seq);
@@ -30,8 +45,7 @@ bool path_answer(struct path *p, struct path_stamp stamp, uint64_t now_ms)
 		return false;
 	for (; p->answers && gap; gap--)
 		p->losses = p->losses << 1 | (gap > 1);
-	p->answered_seq = stamp.seq;
-	p->rtt_ms[p->answers++ % PATH_RTTS] = rtt_ms < RTT_MAX_MS ? rtt_ms + 1 : RTT_MAX_MS;
+	note_answer(p, stamp.seq, rtt_ms < RTT_MAX_MS ? rtt_ms + 1 : RTT_MAX_MS);
 	p->misses = 0;
 	if (p->answers >= OPEN_ANSWERS)
 		p->is_silent = false;
@@ -85,8 +99,8 @@ bool path_is_late(const struct path *p, uint64_t now_ms)
 	return !p->is_silent && p->misses && now_ms >= p->asked_ms + path_timeout_ms(p);
 }
 
-/* WireGuard holds pings back during a handshake. Their round trips are replaced right after it. */
 bool path_is_in_doubt(const struct path *p, uint64_t now_ms)
 {
-	return path_is_late(p, now_ms) || (p->answers && p->answers < OPEN_ANSWERS + PATH_RTTS);
+	return path_is_late(p, now_ms) ||
+	       (p->answers && (p->awaits_fresh || p->answers < OPEN_ANSWERS + PATH_RTTS));
 }

@@ -23,8 +23,10 @@ struct path {
 	uint32_t answers;  /* since the path last fell silent */
 	uint64_t losses;   /* a bit for each of the last 64 pings, without those of an outage */
 	uint16_t seq, answered_seq;
+	uint16_t fresh_seq;	    /* of the first ping that was sent after a silence had ended */
 	uint16_t rtt_ms[PATH_RTTS]; /* the last round trips, rounded up; 0 = none */
 	bool is_silent;
+	bool awaits_fresh; /* the ping with fresh_seq has no answer yet, nor has a later one */
 };
 
 struct path_stamp path_send(struct path *p, uint64_t now_ms);

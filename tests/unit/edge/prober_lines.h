@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <cmocka.h>
 
@@ -22,7 +23,8 @@ struct line {
 	struct prober_peer peer;
 	struct prober_facts facts;
 	uint32_t rtt_ms, loss_pct, site_loss_pct, relay_loss_pct, mtu, relay_mtu;
-	uint32_t relay_idx; /* the only node that reaches both ends, or 0 */
+	uint32_t relay_idx;    /* the only node that reaches both ends, or 0 */
+	uint64_t handshake_ms; /* WireGuard holds all packets back until then */
 	bool drops_gre, is_old;
 	unsigned int sent[DP_PING_BYPASS + 1], lives;
 };
@@ -66,7 +68,8 @@ static void send_cb(struct prober_peer *p, enum dp_ping_form form, struct path_s
 	if (form == DP_PING_BARE && !l->is_old)
 		form = DP_PING_OFFER;
 	assert_true(net.reply_count < REPLIES_MAX);
-	net.reply[net.reply_count++] = (struct reply){net.now_ms + l->rtt_ms, l, form, stamp, {0}};
+	net.reply[net.reply_count++] =
+		(struct reply){MAX(net.now_ms, l->handshake_ms) + l->rtt_ms, l, form, stamp, {0}};
 }
 
 static void size_cb(struct prober_peer *p, struct path_mtu_ping ping, void *arg)

@@ -52,6 +52,24 @@ static void test_cut_when_a_busy_line_fails_then_soon_and_again_after_its_return
 	}
 }
 
+static void test_cut_when_a_handshake_has_held_pings_back_then_soon(void **state)
+{
+	(void)state;
+	for (uint32_t working_ms = 200; working_ms < 30000; working_ms *= 2) {
+		struct line *l = begin(1, false);
+
+		l->loss_pct = 100;
+		assert_in_range(until_cut(l, true, 6000), 0, 6000);
+		l->loss_pct = 0;
+		l->handshake_ms = net.now_ms + 5000;
+		assert_in_range(until_cut(l, false, 6000), 5000, 5100);
+		run(working_ms);
+		l->loss_pct = 100;
+		l->facts.has_sent = true;
+		assert_in_range(until_cut(l, true, 20000), 450, 600);
+	}
+}
+
 static void test_cut_when_traffic_starts_to_a_failed_idle_peer_then_soon(void **state)
 {
 	struct line *l = begin(50, false);
@@ -423,6 +441,7 @@ int main(void)
 		cmocka_unit_test(test_pace_when_no_decision_depends_on_it_then_slow),
 		cmocka_unit_test(
 			test_cut_when_a_busy_line_fails_then_soon_and_again_after_its_return),
+		cmocka_unit_test(test_cut_when_a_handshake_has_held_pings_back_then_soon),
 		cmocka_unit_test(test_cut_when_traffic_starts_to_a_failed_idle_peer_then_soon),
 		cmocka_unit_test(test_cut_when_an_idle_peer_answers_at_any_moment_then_soon),
 		cmocka_unit_test(test_cut_when_the_own_line_fails_then_idle_peers_follow),
