@@ -39,11 +39,11 @@ KNOWN = [
     ),
     Known(
         "the last release may not translate a container's late reply after a change",
-        "promise 10: a reply from",
+        r"promise 10: a reply from|promise 12: a udp flow of \S+ broke \(no reply\)",
         lambda case: case.has(
             "fault=vpn-split|container-gains-address|bridge-port-removed"
         )
-        and case.has("protocol=udp app=polls")
+        and case.has("protocol=udp app=polls|long")
         and any(b.node.name in case.mesh.old for b in case.victims),
     ),
     Known(

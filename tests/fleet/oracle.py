@@ -14,6 +14,7 @@ from mesh import EDGE, HOME
 from observer import describe
 
 PROMISE_S = 10
+RESET_AFTER_S = 10  # the default of that policy
 # A silent fault shows only in lost flows. If clients are rare, the promised time ends
 # NOTICE_S after this many losses for each victim.
 EVIDENCE_FLOWS, NOTICE_S = 4, 5
@@ -132,6 +133,14 @@ class Oracle:
             fault.group
             and fault.ends
             and self.has("roles=both announce=layer2|floating")
+        )
+
+    def _has_outlasted_cut(self, mishap):
+        """Without a third node as a relay, a connection ends after reset_after."""
+        return (
+            len(self.case.mesh.nodes) == 2
+            and self.has("reset_after=default")
+            and mishap.until >= self.case.calm_until + RESET_AFTER_S
         )
 
     def _deadline(self):
@@ -333,6 +342,8 @@ class Oracle:
             is_during = self.case.calm_until < mishap.until < self.case.repaired
             if self._is_cut() and backend.node.name == EDGE and is_during:
                 if mishap.protocol == "udp" and mishap.what.startswith("moved"):
+                    continue
+                if is_final and self._has_outlasted_cut(mishap):
                     continue
             causes = [backend.ending]
             if not is_final or self.has("on_failure=reset"):
