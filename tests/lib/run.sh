@@ -5,7 +5,7 @@
 # REQUIRE=bpf,net: a skip in tests/bpf or tests/net is a failure. T=pattern runs only the cases that match.
 #
 # JOBS=n tests run at a time, each for at most TEST_TIMEOUT seconds (600). The default is 5, because tests often wait, or 2 on a
-# single CPU. Unless JOBS is set, up to five further tests start while a third of the CPU time is unused.
+# single CPU. Unless JOBS is set, up to five further tests start while there is spare CPU time.
 # Comment lines in a script change how it runs:
 #   # Alone: why       before all others, with only idle tests beside it
 #   # Paired: why      like Alone, but it needs so little CPU time that two such tests run together
@@ -114,14 +114,15 @@ report() { # ARG
 
 declare -A running=() places=() # pid -> argument, argument -> how many it takes
 taken=0
-timer='' has_spare_cpu=0 last_unused=0 last_used=0
-# Sets has_spare_cpu if at least a third of the CPU time since the last call was unused, or was used only by idle tests.
+timer='' has_spare_cpu=0 last_idle=0 last_nice=0 last_total=0
+# Sets has_spare_cpu if an eighth of the CPU time since the last call was unused, or if a third was left to the idle tests.
 sample_cpu() {
-	local user nice system idle iowait irq softirq steal unused used
+	local user nice system idle iowait irq softirq steal total span
 	read -r _ user nice system idle iowait irq softirq steal _ </proc/stat
-	unused=$((nice + idle)) used=$((user + system + iowait + irq + softirq + steal))
-	has_spare_cpu=$((2 * (unused - last_unused) >= used - last_used))
-	last_unused=$unused last_used=$used
+	total=$((user + nice + system + idle + iowait + irq + softirq + steal))
+	span=$((total - last_total))
+	has_spare_cpu=$((8 * (idle - last_idle) >= span || 3 * (idle - last_idle + nice - last_nice) >= span))
+	last_idle=$idle last_nice=$nice last_total=$total
 }
 reap() { # one of them ends, or the timer for the next sample does
 	local pid failed_before=$failed
