@@ -175,6 +175,12 @@ static bool is_forwarded(const struct verdict_port *p, const struct verdict_exam
 	return !x->is_answer_due && p->round.sign[DP_SIGN_PROBE_ANSWERED];
 }
 
+/* That rule leads to a host that the kernel cannot find. */
+static bool is_diverted(const struct verdict_port *p, const struct verdict_exam *x, uint64_t now_ms)
+{
+	return is_forwarded(p, x) && now_ms < p->past.unreachable_ms + UNREACHABLE_MS;
+}
+
 bool verdict_may_be_diverted(const struct verdict_port *p, uint64_t now_ms)
 {
 	return p->past.unreachable_ms &&
@@ -260,7 +266,7 @@ static struct verdict_finding examine_udp(const struct verdict_port *p,
 	    (is_found && fault_is_refusal(p->fault)) ||
 	    (x->has_arrived && p->fault == FAULT_SILENT && !is_forwarded(p, x)))
 		return NOTHING;
-	if (is_forwarded(p, x) && now_ms < p->past.unreachable_ms + UNREACHABLE_MS)
+	if (is_diverted(p, x, now_ms))
 		return INFERRED(FAULT_SILENT);
 	if (!x->is_guest && sign[DP_SIGN_PROBE_SENT] && !sign[DP_SIGN_PROBE_ANSWERED] &&
 	    !x->has_arrived)
@@ -493,7 +499,8 @@ struct verdict_finding verdict_examine(const struct verdict_port *p, const struc
 	bool is_shortfall = has_proven_shortfall(p, x) ||
 			    (found.fault == FAULT_STALLED && verdict_serves_no_connection(p));
 	bool is_partial = p->proof.share || (is_shortfall && p->share.served);
-	bool is_by_kernel = found.is_certain || (x->route && found.fault == x->route);
+	bool is_by_kernel = found.is_certain || (x->route && found.fault == x->route) ||
+			    (x->socket == VERDICT_SOCKET_FOUND && is_diverted(p, x, now_ms));
 
 	/* Where only some packets are lost, a probe passes or fails by chance. */
 	if (is_partial && !is_by_kernel && !fault_is_refusal(p->fault))

@@ -21,6 +21,17 @@ static void test_a_partial_shortfall_does_not_hide_where_replies_stop(void **sta
 					     .is_witnessed = true};
 
 	(void)state;
+	/* A NAT rule sends the requests to a missing host, and another application has a send error. */
+	begin(UDP);
+	verdict_port_exam_begin(&port, now_ms);
+	port.share = fallen;
+	port.past.unreachable_ms = now_ms;
+	port.round.sign[DP_SIGN_PROBE_SENT] = port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
+	assert_int_equal(
+		verdict_examine(&port, &(struct verdict_exam){FOUND, .send_errors = 1}, now_ms)
+			.fault,
+		FAULT_SILENT);
+
 	begin(0);
 	verdict_port_exam_begin(&port, now_ms);
 	port.share = fallen;
