@@ -254,14 +254,21 @@ fault(
 fault("output-drop", "way_back", nft(APP, "output", f"oif != lo {REPLY} drop"))
 fault("output-reject", "way_back", nft(APP, "output", f"{OWN_REPLY} reject"))
 fault("postrouting-drop", "way_back", nft(APP, "postrouting", f"{OWN_REPLY} drop"))
+# A full queue also drops the container's answers to ARP. Without a permanent entry, the
+# requests would stop too, at a random moment.
+KNOWN_NEIGHBOUR = shell(
+    NODE,
+    "ip neigh replace {addr} dev br0 lladdr 02:88:00:00:00:{host:02x}",
+    "ip neigh del {addr} dev br0",
+)
 # Linux ends a connection after 8 s in which its device drops all segments and the peer
 # is silent. Only a distant client pauses so long between its retransmissions.
-for name, damage, needs in [
+for name, *damage, needs in [
     ("drop", nft(APP, "egress device eth0", f"{REPLY} drop", "netdev"), ""),
     ("tc", tc(APP, "eth0", "egress", "sport {port}"), CONTAINED),
-    ("full-queue", full_queue(APP, "eth0"), CONTAINED),
+    ("full-queue", KNOWN_NEIGHBOUR, full_queue(APP, "eth0"), CONTAINED),
 ]:
-    fault(f"egress-{name}", "way_back", damage, needs=needs, ends_with="announce=bgp")
+    fault(f"egress-{name}", "way_back", *damage, needs=needs, ends_with="announce=bgp")
 fault(
     "output-changes-port",
     "way_back",
