@@ -419,8 +419,10 @@ class Oracle:
         hit = case.streams[0].between(case.began + UNDER_WAY_S, case.until)
         if not hit and not case.fault.pauses_clients:
             yield "no client has run"
+        streams = case.streams + [s for s in case.side_streams if s.verb == "poll"]
+        flows = [r for s in streams for r in s.between(case.calm_until, case.until)]
         # Some faults of the mesh are repaired or bypassed by the product.
-        has_effect = case.fault.group or lost(case.results(case.calm_until, case.until))
+        has_effect = case.fault.group or lost(flows)
         has_effect = has_effect or any(
             p["id"] == "direct_replies_lost" and case.concerns(p)
             for sample in self.samples
