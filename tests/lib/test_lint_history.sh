@@ -5,7 +5,7 @@
 # Idle: linters read no clock
 set -u
 # All lines from 6e16189 to this commit have passed. After enabling another check, run `make lint BASE=6e16189`.
-base=98f2d0c4780ba46d47f795f487fc17e4df8ad195
+base=0b5171095688eed28be359bddff4e112c00b62e7
 name="lines newer than ${base:0:7} pass the linters"
 
 if ! git rev-parse -q --verify "$base^{commit}" >/dev/null 2>&1; then
