@@ -136,9 +136,9 @@ class Oracle:
         )
 
     def _has_outlasted_cut(self, mishap):
-        """Without a third node as a relay, a connection ends after reset_after."""
+        """If no third node reaches EDGE, a connection ends after reset_after."""
         return (
-            len(self.case.mesh.nodes) == 2
+            (len(self.case.mesh.nodes) == 2 or self.has("variant=tunnel-gre-to-worker"))
             and self.has("reset_after=default")
             and mishap.until >= self.case.calm_until + RESET_AFTER_S
         )
