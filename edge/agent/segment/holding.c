@@ -118,8 +118,11 @@ static bool is_cut_off(struct agent *a)
 {
 	uint64_t limit_ms = a->cfg.segment.is_floating ? FLOATING_CUT_MS : CUT_MS;
 	struct segment_state *s = a->segment;
+	/* Without gossip, the other edges would learn this rank only when the fault is over. */
+	bool is_unheard = a->view->contact == ROUTE_ALONE &&
+			  gossip_core_unanswered_ms(a->core, agent_now_ms(a)) > CUT_MS / 2;
 
-	if (a->view->contact == ROUTE_ALONE || !misses_service(a))
+	if (is_unheard || !misses_service(a))
 		s->missed_ms = 0;
 	else if (!s->missed_ms)
 		s->missed_ms = agent_now_ms(a);

@@ -27,6 +27,17 @@ ok '... and serves the LAN' soon eval "is \"\$(udp_whoami r-fra $VIP4 7000)\" fr
 for edge in "$HOLDER" "$OTHER"; do lab_in "$edge" ip route add default via 10.1.0.1; done
 ok 'the routes return' soon ethernet_is_at "$HOLDER" $VIP4
 
+# A traffic shaper has no room for GRE. Gossip passes.
+MESH=${LAB_WG_DEV[$HOLDER]}
+lab_in "$HOLDER" tc -b - <<<"qdisc add dev $MESH root handle 1: htb
+	class add dev $MESH parent 1: classid 1:1 htb rate 1mbit
+	qdisc add dev $MESH parent 1:1 pfifo limit 0
+	filter add dev $MESH parent 1: protocol ip prio 1 u32 match ip protocol 47 0xff flowid 1:1
+	filter add dev $MESH parent 1: protocol ipv6 prio 2 u32 match ip6 protocol 47 0xff flowid 1:1"
+ok "all the holder's tunnels break, and the other edge serves the VIP" soon ethernet_is_at "$OTHER" $VIP4
+lab_in "$HOLDER" tc qdisc del dev "$MESH" root
+ok 'the tunnels work again' soon ethernet_is_at "$HOLDER" $VIP4
+
 SERVER=$(lab_client4 fra)
 lab_app peer c $PEER serve
 lab_app remote c "$OUT/lab/flows" serve 9002 c
