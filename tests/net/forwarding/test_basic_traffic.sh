@@ -4,6 +4,7 @@
 # edge itself, on another node, in a container. tcpdump and tshark judge the wire.
 # Meshes: managed and manual
 . tests/net/net.sh
+. tests/net/tshark.sh
 
 V4=198.51.100 V6=2001:db8:100:
 lab_up

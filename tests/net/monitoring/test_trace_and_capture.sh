@@ -5,6 +5,7 @@
 # Long: captures and the programs that read them
 # Meshes: managed and manual
 . tests/net/net.sh
+. tests/net/tshark.sh
 
 V4=198.51.100 V6=2001:db8:100:
 lab_up
