@@ -141,7 +141,9 @@ lab_in r-one ip address flush dev wan
 lab_addr r-one wan 198.18.1.99/24
 lab_in r-one ip route add default via 198.18.1.1
 ok "the worker's public address changes, and the service answers" eventually 30 answers $VPS 7000 "one $CLIENT"
-ok '... through the new address' like "$(on vps wg show edge0 endpoints)" '*198.18.1.99:*'
+# The first answers can come through a bypass, before the worker has sent anything to this edge.
+has_roamed() { like "$(on vps wg show edge0 endpoints)" '*198.18.1.99:*'; }
+ok '... through the new address' eventually 30 has_roamed
 ok '... and the connection continues' echoes moved
 ok 'status still names no problem' eventually 30 no_problems vps cloud one two
 ok 'no node was ever declared dead' is "$(cat "$LAB_DIR"/*/edged.log | grep -c 'state=dead')" 0
