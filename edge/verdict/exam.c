@@ -395,17 +395,19 @@ static enum fault partial_cause(const struct verdict_port *p, const struct verdi
 	bool has_lost_reply = (x->has_arrived && !sign[DP_SIGN_PROBE_ANSWERED]) ||
 			      (p->silence.findings && p->silence.found == FAULT_REPLY_LOST);
 	bool has_got_nothing = x->socket == VERDICT_SOCKET_FOUND && !x->udp_received && !x->queued;
+	bool has_accepted_most = 5 * sign[DP_SIGN_ACCEPTED] > 4 * sign[DP_SIGN_OPENED];
 
 	if ((p->l4_proto == IPPROTO_TCP || x->is_guest) && has_lost_reply)
 		return FAULT_REPLY_LOST;
-	if (p->l4_proto == IPPROTO_TCP && x->queued)
+	/* A queue explains ignored SYNs only if it overflows. */
+	if (p->l4_proto == IPPROTO_TCP && x->queued &&
+	    (x->drops || !sign[DP_SIGN_OPENED] || has_accepted_most))
 		return FAULT_PARTIAL;
 	if (p->l4_proto == IPPROTO_TCP && (has_lost_probe || repeats_syn_acks(p)))
 		return FAULT_BLOCKED;
 	/* If a known client's probe passes while other SYNs do not, the firewall has an allow list. */
 	if (p->l4_proto == IPPROTO_TCP)
-		return 5 * sign[DP_SIGN_ACCEPTED] > 4 * sign[DP_SIGN_OPENED] ? FAULT_PARTIAL
-									     : FAULT_NONE;
+		return has_accepted_most ? FAULT_PARTIAL : FAULT_NONE;
 	/* A container's counter includes answers to checks, and one reply may still be on its way. */
 	if (has_send_errors(p, x) || (x->is_guest && !x->is_answer_due && !x->filtered &&
 				      x->udp_sent > 1 && unreplied(p, x) == FAULT_REPLY_LOST))

@@ -24,6 +24,7 @@
 #define EXACT_REQUESTS 4   /* in one observation, on a kernel with 100 ticks a second */
 #define FUTILE_RUN_FLOWS 2 /* all unserved between restarts show a crash loop */
 #define SESSION_SAMPLES 32
+#define SYNS_PER_ANSWER 1.25f
 #define FINDINGS 3u /* in a row make a fault */
 /* For a mute application, and while a sibling may name an admitted client. */
 #define FINDINGS_WEAK 5u
@@ -281,6 +282,18 @@ static void note_failures(struct verdict_port *p, const struct verdict_traffic *
 		p->past.abandoned_ms = now_ms;
 }
 
+/* One SYN may still await its answer, and a few in many may be duplicates. */
+static void note_ignored_syns(struct verdict_port *p, const struct verdict_traffic *t,
+			      uint64_t now_ms)
+{
+	float ignored = p->past.ignored_syns + (float)t->sign[DP_SIGN_OPENED] -
+			SYNS_PER_ANSWER * (float)(uint16_t)t->tally[DP_TALLY_ACCEPTED];
+
+	if (ignored >= 2)
+		p->past.unaccepted_ms = now_ms;
+	p->past.ignored_syns = ignored >= 2 ? 0 : MAX(ignored, 0);
+}
+
 static void note_restarted_flows(struct verdict_port *p, const struct verdict_traffic *t,
 				 const struct verdict_counts *c)
 {
@@ -392,6 +405,7 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 	else if (t->sign[DP_SIGN_ACCEPTED] > t->sign[DP_SIGN_OPENED])
 		p->past.repeats += t->sign[DP_SIGN_ACCEPTED] - t->sign[DP_SIGN_OPENED];
 	note_failures(p, t, now_ms);
+	note_ignored_syns(p, t, now_ms);
 	note_flows(p, t, now_ms);
 	if (!ip_is_zero(&t->asked))
 		p->silence.asker = t->asked;
@@ -661,8 +675,6 @@ void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found,
 	/* Just after a repair, the probes pass but no client has been answered yet. */
 	if (p->is_confirmed && found.needs_clients && found.fault != p->fault)
 		found = (struct verdict_finding){0};
-	if (p->round.sign[DP_SIGN_OPENED] > 1 + p->round.sign[DP_SIGN_ACCEPTED] * 5 / 4)
-		p->past.unaccepted_ms = now_ms;
 	if (found.stop) {
 		p->past.stop = found.stop;
 		p->past.stop_ms = now_ms;

@@ -68,7 +68,8 @@ struct verdict_port {
 		uint64_t requested_ms, refused_ms, abandoned_ms, full_ms;
 		uint64_t unreachable_ms; /* the kernel has found no way for a request */
 		uint64_t accepted_ms;	 /* a new flow has got its first answer */
-		uint64_t unaccepted_ms;	 /* many new flows of an examination have got none */
+		uint64_t unaccepted_ms;	 /* TCP: several new flows have got none */
+		float ignored_syns;	 /* since then */
 		uint64_t replied_ms;	 /* the application has answered, and not only its kernel */
 		uint64_t longest_silence_ms; /* that ended without a fault; it fades with replies */
 		uint64_t stop_ms;

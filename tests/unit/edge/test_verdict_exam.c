@@ -136,6 +136,44 @@ static void test_old_replies_do_not_hide_the_retest_of_a_port_that_gets_only_syn
 	assert_int_equal(verdict_port_trial_pct(&port, now_ms), 1);
 }
 
+static void test_an_allow_list_counts_although_its_strangers_came_between_examinations(void **state)
+{
+	const struct verdict_traffic syn = {.sign[DP_SIGN_OPENED] = 1};
+	const struct verdict_exam exam = {ARRIVES};
+	struct verdict_share share;
+
+	(void)state;
+	for (int ignored = 0; ignored < 4; ignored++) {
+		begin_shortfall(0);
+		share = port.share;
+		share.since_ms = now_ms++;
+		port.past.ignored_syns = 0;
+		for (int i = 0; i < ignored; i++)
+			verdict_port_observe(&port, &syn, now_ms);
+		verdict_port_exam_begin(&port, now_ms);
+		port.share = share;
+		port.share.is_witnessed = false;
+		port.sibling.share_max = port.sibling.peer_share_max = port.sibling.share_sum = 1;
+		port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_ACCEPTED] = 2;
+		port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
+		assert_int_equal(verdict_examine(&port, &exam, now_ms).fault,
+				 ignored < 2 ? FAULT_PARTIAL : FAULT_NONE);
+	}
+}
+
+static void test_a_queue_explains_ignored_syns_only_if_it_overflows(void **state)
+{
+	struct verdict_exam exam = {ARRIVES, .queued_before = 1, .queued = 1};
+
+	(void)state;
+	begin_shortfall(0);
+	port.round.sign[DP_SIGN_PROBE_ANSWERED] = port.round.sign[DP_SIGN_ACCEPTED] = 2;
+	port.round.sign[DP_SIGN_OPENED] = 15;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
+	exam.drops = 13;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
+}
+
 static void test_an_allow_list_that_admits_half_is_no_fault_of_the_application(void **state)
 {
 	const struct verdict_exam exam = {ARRIVES};
@@ -588,6 +626,9 @@ static void test_late_polls_do_not_make_a_pods_allow_list_a_partial_loss(void **
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(
+			test_an_allow_list_counts_although_its_strangers_came_between_examinations),
+		cmocka_unit_test(test_a_queue_explains_ignored_syns_only_if_it_overflows),
 		cmocka_unit_test(test_the_heir_of_pinned_clients_is_overloaded_only_with_a_queue),
 		cmocka_unit_test(
 			test_old_replies_do_not_hide_the_retest_of_a_port_that_gets_only_syns),
