@@ -84,6 +84,16 @@ struct election election_run(const struct ip_addr *vip, const struct election_ed
 	return result;
 }
 
+bool election_may_take(const struct election *result, const struct ip_addr *vip,
+		       const struct election_edge *e)
+{
+	bool has_lost_holder = !result->holder && result->next_term > 1;
+
+	if (!has_lost_holder || e->segment.rank != MODEL_RANK_CUT || !is_candidate(vip, e, false))
+		return e == result->winner;
+	return result->winner->segment.rank == MODEL_RANK_CUT;
+}
+
 enum election_trust election_trust_of(struct election_memory *m, const struct election_facts *f,
 				      uint64_t now_ms)
 {

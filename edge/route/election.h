@@ -32,6 +32,9 @@ struct election {
 /* edge: all edges of one segment, in whatever state. The result points into it. */
 struct election election_run(const struct ip_addr *vip, const struct election_edge *edge,
 			     size_t count);
+/* Edges that are all cut off may miss different services. Each of them may therefore take a VIP that has lost its holder. */
+bool election_may_take(const struct election *result, const struct ip_addr *vip,
+		       const struct election_edge *e);
 
 /* May this edge act on its own election? Unless it is sure, it takes and announces no VIP, but keeps those that it holds. */
 enum election_trust {

@@ -36,6 +36,11 @@ void agent_floating_step(struct agent *a, struct held_vip *v, const struct elect
 		agent_say(a, "vip", &a->self, ip_text(&v->addr, ip), "moved to this node");
 	}
 	h->has_succeeded = false;
+	/* The other edges may have the same rank, and would leave the address here. */
+	if (is_holder && result->holder->segment.rank == MODEL_RANK_CUT &&
+	    !agent_fwd_announces(a, &v->addr))
+		agent_claim_put(a, &v->addr,
+				(struct model_claim){.term = result->holder->claim.term});
 	if (!is_wanted && (agent_now_ms(a) >= a->segment->give_way_ms ||
 			   (result->holder && result->holder == result->winner)))
 		h->failures = 0;

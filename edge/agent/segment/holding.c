@@ -11,7 +11,7 @@
 
 /* A tunnel must be silent for so long before VIPs move. With 20 % loss, tunnels count as cut several times a minute. */
 #define CUT_MS 3000
-#define FLOATING_CUT_MS 10000
+#define FLOATING_CUT_MS 6000 /* outlasts a lost WireGuard handshake */
 /* Two edges that disagree about a third must not outbid each other at the speed of the network. */
 #define RECLAIM_MS 500
 
@@ -241,7 +241,8 @@ static bool is_self(const struct agent *a, const struct election_edge *e)
 	return e && !node_id_cmp(&e->node->id, &a->self);
 }
 
-static bool wants(const struct agent *a, const struct ip_addr *vip, const struct election *result)
+static bool wants(const struct agent *a, const struct segment_edges *segment,
+		  const struct ip_addr *vip, const struct election *result)
 {
 	const struct segment_state *s = a->segment;
 
@@ -251,7 +252,10 @@ static bool wants(const struct agent *a, const struct ip_addr *vip, const struct
 	/* The winner may still distrust its view, so the holder answers until the winner's claim arrives. */
 	if (!a->cfg.segment.is_floating && is_self(a, result->holder))
 		return true;
-	return is_self(a, result->winner) && s->trust == ELECTION_SURE;
+	for (const struct election_edge *e = segment->edge; e < segment->edge + segment->count; e++)
+		if (is_self(a, e))
+			return s->trust == ELECTION_SURE && election_may_take(result, vip, e);
+	return false;
 }
 
 /* Returns true if edgefwd has been told of every VIP. */
@@ -274,7 +278,7 @@ static bool step_vips(struct agent *a, const struct segment_edges *segment)
 		}
 		v->pass = a->segment->pass;
 		result = agent_segment_elect(a, segment, &vip->addr);
-		is_wanted = wants(a, &vip->addr, &result);
+		is_wanted = wants(a, segment, &vip->addr, &result);
 		if (a->cfg.segment.is_floating)
 			agent_floating_step(a, v, &result, is_self(a, result.holder), is_wanted);
 		else

@@ -165,6 +165,35 @@ static void test_election_when_an_edge_fails_then_only_its_vips_move(void **stat
 		assert_in_range(count[i], VIPS / EDGES * 9 / 10, VIPS / EDGES * 11 / 10);
 }
 
+static void test_any_edge_may_take_a_released_vip_if_all_are_cut_off(void **state)
+{
+	static const struct {
+		const char *edge[EDGES];
+		bool may_take[EDGES];
+	} rows[] = {
+		{{"1rc", "c", "c"}, {true, true, true}},
+		{{"1rc", "cd", "b"}, {true, false, false}},
+		{{"1rc", "c", ""}, {false, false, true}},
+		{{"1c", "c", "c"}, {true, false, false}},
+		{{"c", "c", "c"}, {true, false, false}},
+		{{"1r", "", ""}, {true, false, false}},
+	};
+	const struct ip_addr vip = ordered_vip();
+
+	(void)state;
+	for (size_t r = 0; r < sizeof(rows) / sizeof(rows[0]); r++) {
+		struct election result;
+
+		reset(false);
+		for (int i = 0; i < EDGES; i++)
+			describe(i, rows[r].edge[i]);
+		result = election_run(&vip, edge, EDGES);
+		for (int i = 0; i < EDGES; i++)
+			if (election_may_take(&result, &vip, &edge[i]) != rows[r].may_take[i])
+				fail_msg("row %zu, edge %d", r, i);
+	}
+}
+
 static void test_next_term_outranks_dead_and_released_claims(void **state)
 {
 	struct ip_addr vip = vip_of(1);
@@ -325,6 +354,7 @@ int main(void)
 		cmocka_unit_test(test_election_by_state),
 		cmocka_unit_test(test_trust_by_history),
 		cmocka_unit_test(test_election_when_an_edge_fails_then_only_its_vips_move),
+		cmocka_unit_test(test_any_edge_may_take_a_released_vip_if_all_are_cut_off),
 		cmocka_unit_test(test_next_term_outranks_dead_and_released_claims),
 		cmocka_unit_test(test_records_have_these_bytes),
 		cmocka_unit_test(test_node_record_when_it_has_a_segment_then_one_flag_differs),
