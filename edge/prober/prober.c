@@ -31,6 +31,7 @@
 #define GRACE_QUICK_MS 200u
 #define GRACE_IDLE_MS 5000u
 #define AVOIDED_MS 60000u /* a lossy peer may have no traffic only because it is avoided */
+#define OUTSIDE_PINGS 12u /* so many lost ones rule out this machine's firewall */
 #define SITE_LOSSY 3u	  /* more lost pings, of 64, than in the tunnel */
 
 static bool is_within(uint64_t then_ms, uint64_t span_ms, uint64_t now_ms)
@@ -63,6 +64,7 @@ static void ping_tunnel(struct prober *pr, struct prober_peer *p, uint64_t now_m
 {
 	struct path_stamp stamp = path_send(&p->tunnel, now_ms);
 
+	p->lost_outside = p->has_tunnel_answer && p->tunnel.misses > 1 ? p->lost_outside + 1 : 0;
 	if (p->has_tunnel_form)
 		pr->send_cb(p, DP_PING_TUNNEL, stamp, pr->arg);
 	/* A peer that stops answering may have been downgraded. */
@@ -287,12 +289,12 @@ static void step_offer(struct prober *pr, struct prober_peer *p, const struct pr
 		    pr->arg);
 }
 
-/* If no peer answers any ping while gossip works, a firewall on this machine drops the pings. Traffic bypasses that firewall. */
+/* If no peer answers any ping while gossip works, a firewall on this machine may drop the pings. Traffic bypasses that firewall. */
 static bool is_cut(const struct prober *pr, const struct prober_peer *p)
 {
 	if (!p->tunnel.is_silent || p->site_state == PROBER_SITE_USED || p->bypass.is_used)
 		return false;
-	return p->is_cut || !pr->mesh.is_gossip_answered ||
+	return p->is_cut || !pr->mesh.is_gossip_answered || p->lost_outside >= OUTSIDE_PINGS ||
 	       (!p->tunnel.answers && is_own_line_proven(pr, &p->tunnel));
 }
 

@@ -36,6 +36,8 @@ struct prober_peer {
 	bool has_tunnel_answer; /* it has done so, which shows that its maps have this node */
 	bool is_asked;		/* gossip waits for a sign of life */
 	bool is_site_lossy;
+	/* Tunnelled pings in a row. The caller clears it when this machine's firewall refuses one, or its programs see one return. */
+	uint32_t lost_outside;
 
 	/* The results of the last step. */
 	bool is_cut;

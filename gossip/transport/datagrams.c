@@ -246,12 +246,13 @@ static int send_batch(struct loop_sock *s, const uint8_t *buf, size_t len,
 }
 
 /* sendmmsg() tells an error only of the first message of a call. That error may be another's: an ICMP error that came
- * back for an earlier datagram is told by whatever call is next, once. So each destination has a second try. */
-static void send_all(struct loop_sock *s, const uint8_t *buf, size_t len,
-		     const struct gossip_addr *to, size_t count)
+ * back for an earlier datagram is told by whatever call is next, once. So each destination has a second try.
+ * Returns the last error for which a datagram was given up, or 0. */
+static int send_all(struct loop_sock *s, const uint8_t *buf, size_t len,
+		    const struct gossip_addr *to, size_t count)
 {
 	size_t i = 0;
-	int tries = 0;
+	int tries = 0, error = 0;
 
 	while (i < count) {
 		size_t n = count - i < LOOP_SEND_BATCH ? count - i : LOOP_SEND_BATCH;
@@ -267,9 +268,11 @@ static void send_all(struct loop_sock *s, const uint8_t *buf, size_t len,
 				wait_for_room(s, buf, len, &to[i]);
 		} else if (tries++ > 0 || r == -EPERM) {
 			loop_failed(s->l, s->via, &to[i++], r);
+			error = r;
 			tries = 0;
 		}
 	}
+	return error;
 }
 
 void loop_dgram_send(struct gossip_loop *l, const struct gossip_packet *p)
@@ -290,11 +293,10 @@ void gossip_loop_send_clear(struct gossip_loop *l, const struct gossip_addr *to,
 		send_all(&l->dgram, buf, len, to, 1);
 }
 
-void gossip_loop_send_ping(struct gossip_loop *l, const struct gossip_addr *to, const uint8_t *buf,
-			   size_t len)
+int gossip_loop_send_ping(struct gossip_loop *l, const struct gossip_addr *to, const uint8_t *buf,
+			  size_t len)
 {
-	if (!l->is_closing)
-		send_all(&l->ping, buf, len, to, 1);
+	return l->is_closing ? 0 : send_all(&l->ping, buf, len, to, 1);
 }
 
 /* ---- poll */

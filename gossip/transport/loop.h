@@ -94,9 +94,9 @@ void gossip_loop_hold(struct gossip_loop *l, bool is_held);
 /* One datagram as it is. What fails is lost. */
 void gossip_loop_send_clear(struct gossip_loop *l, const struct gossip_addr *to, const uint8_t *buf,
 			    size_t len);
-/* The same from the ping socket. */
-void gossip_loop_send_ping(struct gossip_loop *l, const struct gossip_addr *to, const uint8_t *buf,
-			   size_t len);
+/* The same from the ping socket. -EPERM: a firewall has refused it. */
+int gossip_loop_send_ping(struct gossip_loop *l, const struct gossip_addr *to, const uint8_t *buf,
+			  size_t len);
 /* One sealed datagram for the application of one node, which need not be a member. The core does not see it: it is not relayed,
  * stored or repeated. A build without direct messages ignores it. */
 #define GOSSIP_DIRECT_MAX 1024

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Runs the prober (edge/prober/prober.h). The view and the traffic marks go in. The results go to gossip, the view and the maps. */
+#include <errno.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
@@ -43,8 +44,7 @@ struct ping_request {
 	uint32_t tunnel_bytes; /* the size of the encapsulated ping; 0 = no padding */
 };
 
-static void send_ping(const struct agent *a, const struct prober_peer *record,
-		      struct ping_request r)
+static int send_ping(const struct agent *a, const struct prober_peer *record, struct ping_request r)
 {
 	uint32_t ip_bytes = ip_is_v4(&a->cfg.self.mesh_addr) ? 20 : 40;
 	uint32_t headers = 2 * ip_bytes + DP_GRE_BYTES + DP_GRE_SEQ_BYTES + UDP_BYTES;
@@ -60,8 +60,8 @@ static void send_ping(const struct agent *a, const struct prober_peer *record,
 		.ping = {.magic_be = htonl(DP_PING_MAGIC_BE), .form_be = htonl(r.form)},
 		.relay_idx = r.relay_idx};
 	memcpy(out.start.ping.cookie, &r.cookie, sizeof(r.cookie));
-	gossip_loop_send_ping(a->loop, &to, out.padded,
-			      r.tunnel_bytes > headers ? r.tunnel_bytes - headers : bytes);
+	return gossip_loop_send_ping(a->loop, &to, out.padded,
+				     r.tunnel_bytes > headers ? r.tunnel_bytes - headers : bytes);
 }
 
 static void send_bypass_pings(const struct agent *a, const struct prober_peer *record,
@@ -93,8 +93,8 @@ static void send_cb(struct prober_peer *record, enum dp_ping_form form, struct p
 
 	if (form == DP_PING_BYPASS)
 		send_bypass_pings(a, record, r);
-	else
-		send_ping(a, record, r);
+	else if (send_ping(a, record, r) == -EPERM)
+		record->lost_outside = 0;
 }
 
 static void size_cb(struct prober_peer *record, struct path_mtu_ping ping, void *arg)

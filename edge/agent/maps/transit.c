@@ -50,8 +50,10 @@ void agent_transit_peer(struct agent *a, struct probed *p, uint32_t node_idx)
 	if (path->is_silent || p->record.bypass.is_used || path->misses > PATH_RTTS ||
 	    path_is_lossy(path, p->record.is_lossy))
 		facts.excused = ALL_LANES;
-	if (marks->tunnel.passed & DP_LANE_REPORT)
+	if (marks->tunnel.passed & DP_LANE_REPORT) {
 		facts.marks = take(&marks->tunnel);
+		p->record.lost_outside = 0;
+	}
 	transit_judge(&p->tunnel, &facts, agent_now_ms(a));
 	inform_handshakes(a, node_idx, facts.excused || (p->tunnel.doubted & ~DP_LANES_OF_SIZES),
 			  facts.delay_ms);

@@ -75,13 +75,14 @@ size_t gossip_loop_strangers(const struct gossip_loop *l,
 	return 0;
 }
 
-void gossip_loop_send_ping(struct gossip_loop *l, const struct gossip_addr *to, const uint8_t *buf,
-			   size_t len)
+int gossip_loop_send_ping(struct gossip_loop *l, const struct gossip_addr *to, const uint8_t *buf,
+			  size_t len)
 {
 	(void)l;
 	(void)to;
 	(void)buf;
 	(void)len;
+	return 0;
 }
 
 /* The last direct message that the node has sent. */

@@ -208,10 +208,24 @@ static void test_cut_when_only_pings_are_filtered_here_then_reported_but_not_cut
 	(void)state;
 	net.mesh.is_gossip_answered = true;
 	l[0].loss_pct = l[1].loss_pct = 100;
-	assert_int_equal(until_cut(l, true, 20000), NEVER);
+	for (int ms = 0; ms < 20000; ms += TICK_MS) {
+		run(TICK_MS);
+		assert_false(l->peer.is_cut);
+		l[0].peer.lost_outside = l[1].peer.lost_outside = 0;
+	}
 	assert_true(l->peer.report.is_silent);
 	l[1].loss_pct = 0;
 	assert_in_range(until_cut(l, true, 20000), 0, 600);
+}
+
+static void test_cut_when_all_pings_are_lost_outside_then_despite_gossip(void **state)
+{
+	struct line *l = begin(2, true);
+
+	(void)state;
+	net.mesh.is_gossip_answered = true;
+	l[0].loss_pct = l[1].loss_pct = 100;
+	assert_in_range(until_cut(l, true, 20000), 1000, 1500);
 }
 
 static void test_form_when_only_bare_pings_pass_then_cut_unless_the_peer_is_old(void **state)
@@ -429,6 +443,7 @@ static void test_offer_when_unanswered_then_the_prefix_is_checked_less_and_less(
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_cut_when_all_pings_are_lost_outside_then_despite_gossip),
 		cmocka_unit_test(
 			test_offer_when_unanswered_then_the_prefix_is_checked_less_and_less),
 		cmocka_unit_test(
