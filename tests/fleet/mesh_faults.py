@@ -9,7 +9,7 @@ from faults import DETOUR_S, INTERNET, Fault
 from mesh import EDGE, HOME, OUT, ROUTER, WORKER
 from oracle import BYPASS_S
 from steps import added, deleted, full_queue, kubernetes_away, nft, no_gre, program
-from steps import shell, vpn
+from steps import only_gossip, shell, vpn
 
 WIREGUARD = "udp dport 51820"
 TO_WORKER = f"ip saddr 10.1.1.2 ip daddr 10.1.2.2 {WIREGUARD}"
@@ -56,12 +56,13 @@ for name, damage in {
     tunnel_fault(name, damage, cuts=edge_and_worker)
 tunnel_fault("port-closed", nft(WORKER, "input", f"{WIREGUARD} drop"), cuts=at_worker)
 tunnel_fault("full-queue", full_queue(WORKER, "{worker_mesh}"), cuts=at_worker)
-tunnel_fault(
-    "gre-to-worker",
-    no_gre(EDGE, "{edge_mesh}"),
-    hits=lambda backend: backend.node.name != EDGE,
-    needs="origin=home",  # It also stops the replies of EDGE's backends to other edges.
-)
+# These also stop the replies of EDGE's backends to other edges.
+for name, shaper, needs in [
+    ("gre-to-worker", no_gre, "origin=home"),
+    ("only-gossip", only_gossip, "origin=home old=none"),
+]:
+    damage = shaper(EDGE, "{edge_mesh}")
+    tunnel_fault(name, damage, needs, hits=lambda backend: backend.node.name != EDGE)
 tunnel_fault("gre-to-edge", no_gre(WORKER, "{worker_mesh}"))
 tunnel_fault(
     "allowed-ips",
@@ -75,6 +76,12 @@ for name, packets in {"to-worker": TO_WORKER, "to-edge": TO_EDGE}.items():
 # edge can make every packet fit this line.
 damage = nft(ROUTER, "forward", f"{TO_WORKER} meta length > 1300 drop")
 tunnel_fault("mtu-ordinary", damage, request_bytes=1300)
+
+# Traffic bypasses these rules, so no flow may be lost.
+for hook, port in ("input", "sport"), ("output", "dport"):
+    damage = nft(EDGE, hook, f"udp {port} 7947 drop")
+    options = dict(hits=lambda backend: False, needs="old=none")
+    fault("tunnel", f"tunnel-no-pings-{hook}", "tunnel", damage, **options)
 
 # ---- Machines
 

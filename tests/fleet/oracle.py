@@ -32,6 +32,7 @@ UNDER_WAY_S = 0.5
 NOISE_MIN = 20
 BYPASS_S = 3
 UNDRAIN_CUTS = "regions-cut-at-undrain|regions-cut-after-undrain"
+EDGE_CUTS = "variant=tunnel-gre-to-worker|tunnel-only-gossip"
 
 
 def lost(results):
@@ -138,7 +139,7 @@ class Oracle:
     def _has_outlasted_cut(self, mishap):
         """If no third node reaches EDGE, a connection ends after reset_after."""
         return (
-            (len(self.case.mesh.nodes) == 2 or self.has("variant=tunnel-gre-to-worker"))
+            (len(self.case.mesh.nodes) == 2 or self.has(EDGE_CUTS))
             and self.has("reset_after=default")
             and mishap.until >= self.case.calm_until + RESET_AFTER_S
         )
@@ -178,6 +179,10 @@ class Oracle:
             hops.add("way_back")
         return hops
 
+    def _can_hand_over(self):
+        """Whether the segment's other edge reaches the backends that EDGE has lost."""
+        return self.has(f"{EDGE_CUTS} vip=own old=none") and self._is_cut()
+
     def _can_fail_over(self):
         """Whether a backend has room, and no policy asks to keep the failing ones."""
         # A backend whose places are all held gets no flow that could show its fault.
@@ -191,7 +196,8 @@ class Oracle:
         # The last release does not measure the path MTU.
         if EDGE in self.case.mesh.old and self.case.fault.name.startswith("tunnel-mtu"):
             return False
-        return self.working and self.has("eject!=1 panic=default") and not self.is_old
+        has_backend = self.working or self._can_hand_over()
+        return has_backend and self.has("eject!=1 panic=default") and not self.is_old
 
     def _retest_limit(self):
         if self.is_certain:
@@ -261,7 +267,7 @@ class Oracle:
         if hops and (self._is_cut() or (self.has("watch=pid") and case.fault.ends)):
             hops.add("edge")
         # An edge that reaches no worker gives up the VIPs that it holds.
-        if self.has("variant=tunnel-gre-to-worker announce=layer2|floating"):
+        if self.has(f"{EDGE_CUTS} announce=layer2|floating"):
             hops.add("edge")
         samples = case.lab.observer.since(case.began, case.repaired)
         if hops and not self.is_old:

@@ -196,6 +196,17 @@ def full_queue(space, device):
     return added(space, f"tc qdisc add dev {device} root pfifo limit 0")
 
 
+def only_gossip(space, device):
+    """A traffic shaper that has room only for gossip."""
+    match = f"tc filter add dev {device} parent 1: protocol ip prio 1 u32 match ip"
+    damage = f"""tc qdisc add dev {device} root handle 1: htb default 1
+        {match} sport 7946 0xffff flowid 1:0
+        {match} dport 7946 0xffff flowid 1:0
+        tc class add dev {device} parent 1: classid 1:1 htb rate 1mbit
+        tc qdisc add dev {device} parent 1:1 pfifo limit 0"""
+    return shell(space, damage, f"tc qdisc del dev {device} root")
+
+
 def no_gre(space, device):
     """A traffic shaper whose class for GRE has no room. Gossip passes."""
     match = f"tc filter add dev {device} parent 1: protocol"
