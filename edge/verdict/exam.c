@@ -197,7 +197,7 @@ static enum fault unreplied(const struct verdict_port *p, const struct verdict_e
 	if (x->socket != VERDICT_SOCKET_FOUND || is_forwarded(p, x))
 		return FAULT_SILENT;
 	if (has_send_errors(p, x) || (x->is_guest && due > 0 && !p->round.sign[DP_SIGN_REPLY] &&
-				      2 * (float)x->udp_sent >= due))
+				      2 * (float)(x->udp_sent + x->send_errors) >= due))
 		return FAULT_REPLY_LOST;
 	if (is_inconclusive && p->share.shortfall && p->past.stop_ms > p->share.since_ms &&
 	    p->past.stop == FAULT_REPLY_LOST)

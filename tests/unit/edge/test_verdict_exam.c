@@ -240,6 +240,12 @@ static void test_replies_that_a_container_has_sent_are_not_blamed_on_its_applica
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
 	exam.udp_sent = 6;
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_REPLY_LOST);
+
+	/* The long polls among the requests cause no send error yet. */
+	exam.udp_sent = 0;
+	exam.send_errors = 2;
+	port.share.expected = 0.6f;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).stop, FAULT_REPLY_LOST);
 }
 
 static void test_late_polls_do_not_prolong_a_failed_trial(void **state)
