@@ -101,6 +101,7 @@ announce_floating() { # EDGE...
 	mkfifo -m 666 "$LAB_DIR/provider"
 	install /dev/stdin "$PROGRAM_DIR/hook" <<-HOOK
 		#!/bin/sh
+		[ ! -e $LAB_DIR/unplugged-\$EDGE_NODE ] || exit 1
 		case \$2 in *:*) via=fd00:1:\${EDGE_NODE#*-}::2 ;; *) via=10.1.\${EDGE_NODE#*-}.2 ;; esac
 		echo "route replace \$2 via \$via" >$LAB_DIR/provider
 	HOOK
@@ -172,6 +173,7 @@ upgrade() { # NODE
 # To the other nodes, the machine has lost power.
 unplug() { # NODE
 	local switch
+	: >"$LAB_DIR/unplugged-$1"
 	for switch in $(switches_of "$1"); do
 		lab_in "$switch" nft "table netdev unplugged {
 			chain in { type filter hook ingress device $1 priority -500; policy drop; }
@@ -180,6 +182,7 @@ unplug() { # NODE
 }
 plug() { # NODE
 	local switch
+	rm "$LAB_DIR/unplugged-$1"
 	for switch in $(switches_of "$1"); do lab_in "$switch" nft delete table netdev unplugged || return 1; done
 }
 switches_of() { # NODE

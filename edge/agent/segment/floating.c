@@ -10,16 +10,23 @@
 #define BACKOFF_MAX_MS 30000
 #define TRIES 3 /* to take an address, before another edge gets its turn for BACKOFF_MAX_MS */
 #define REPEAT_MS 300000 /* corrects a change that was made at the provider */
+#define RETAKE_MS 4000	 /* by then, an edge that is cut off has run its hook too */
 
 static uint64_t gap_ms(const struct agent *a, const struct hook_state *h, bool is_holder)
 {
 	uint64_t backoff_ms = h->failures ? (uint64_t)GAP_MS << (h->failures - 1) : 0;
+	const struct segment_state *s = a->segment;
 
-	if (h->members != a->segment->members)
-		return GAP_MS;
+	/* The edge that reaches most of the mesh must be the last one to run the hook. */
+	if (h->members != s->members)
+		return is_holder && s->is_minority ? REPEAT_MS : GAP_MS;
 	if (backoff_ms)
 		return backoff_ms < BACKOFF_MAX_MS ? backoff_ms : BACKOFF_MAX_MS;
-	return is_holder ? REPEAT_MS : GAP_MS;
+	if (!is_holder)
+		return GAP_MS;
+	if (!h->is_repeat && s->facts.misses_rival && a->view->contact == ROUTE_IN_TOUCH)
+		return RETAKE_MS;
+	return REPEAT_MS;
 }
 
 void agent_floating_step(struct agent *a, struct held_vip *v, const struct election *result,
@@ -49,6 +56,7 @@ void agent_floating_step(struct agent *a, struct held_vip *v, const struct elect
 		return;
 	memcpy(msg.addr, v->addr.b, sizeof(msg.addr));
 	h->is_taking = !is_holder;
+	h->is_repeat = is_holder && h->members == a->segment->members;
 	h->is_running = !agent_fwd_ask(a, &msg);
 	h->members = h->is_running ? a->segment->members : 0;
 }

@@ -11,7 +11,6 @@
 
 /* A tunnel must be silent for so long before VIPs move. With 20 % loss, tunnels count as cut several times a minute. */
 #define CUT_MS 3000
-#define FLOATING_CUT_MS 6000 /* outlasts a lost WireGuard handshake */
 /* Two edges that disagree about a third must not outbid each other at the speed of the network. */
 #define RECLAIM_MS 500
 
@@ -116,7 +115,6 @@ static bool misses_service(const struct agent *a)
 /* The time for which a worker was down does not count, because the edges notice its return at different moments. */
 static bool is_cut_off(struct agent *a)
 {
-	uint64_t limit_ms = a->cfg.segment.is_floating ? FLOATING_CUT_MS : CUT_MS;
 	struct segment_state *s = a->segment;
 	/* Without gossip, the other edges would learn this rank only when the fault is over. */
 	bool is_unheard = a->view->contact == ROUTE_ALONE &&
@@ -126,7 +124,7 @@ static bool is_cut_off(struct agent *a)
 		s->missed_ms = 0;
 	else if (!s->missed_ms)
 		s->missed_ms = agent_now_ms(a);
-	return s->missed_ms && agent_now_ms(a) >= s->missed_ms + limit_ms;
+	return s->missed_ms && agent_now_ms(a) >= s->missed_ms + CUT_MS;
 }
 
 static bool is_forwarder_stuck(const struct agent *a)
