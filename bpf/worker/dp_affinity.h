@@ -15,6 +15,7 @@
 #include "bpf/worker/dp_young.h"
 
 #define DP_AFFINITY_HERE (~0u)
+#define DP_AFFINITY_SILENT_S 5
 
 enum dp_affinity_event {
 	DP_AFFINITY_NEW,    /* a packet of a UDP flow that is not assured */
@@ -170,6 +171,16 @@ __noinline __u32 dp_affinity_where(void)
 		return 0;
 	w->hop.slot = a->slot;
 	return DP_AFFINITY_HERE;
+}
+
+/* After DP_AFFINITY_HERE: may the client's connections have been reset while this worker was cut off? */
+/* Work: reads affinity_key. */
+__noinline int dp_affinity_is_silent(void)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_affinity *a = w ? (struct dp_affinity *)dp_fwd_find(&w->affinity_key, 0) : 0;
+
+	return a && dp_ago_s(a->seen_s) > DP_AFFINITY_SILENT_S;
 }
 
 #endif

@@ -81,8 +81,9 @@ __noinline enum dp_step dp_flow_place(struct dp_work *w, __u32 is_searched)
 	away_idx = is_client_here ? 0 : where;
 	if (dp_second_marks(w) == DP_GRE_F_SECOND)
 		return is_client_here && dp_flow_may_join(w) ? DP_GO : dp_search_answer(away_idx);
-	/* A datagram of a known client may still belong to a flow that lives elsewhere. */
-	if (is_client_here && (w->pkt.l4_proto == IPPROTO_TCP || dp_is_orphan(w)))
+	/* A datagram of a known client may still belong to a flow that lives elsewhere, and a silent client may have moved. */
+	if (is_client_here &&
+	    (dp_is_orphan(w) || (w->pkt.l4_proto == IPPROTO_TCP && !dp_affinity_is_silent())))
 		return DP_GO;
 	if (!is_searched && (dp_flow_may_be_away(w) || (away_idx && !dp_second_marks(w)))) {
 		out = dp_search_begin(away_idx);

@@ -225,6 +225,23 @@ static void test_affinity_when_worker_returns_then_it_asks_the_owner_that_is_nam
 	}
 }
 
+static void test_affinity_when_client_is_silent_then_previous_owner_is_asked_first(void **state)
+{
+	FOR_TCP(c)
+	{
+		struct bf *b = begin_source(state, c);
+		struct bf_in soon = from_edge(c, 50000, SYN), late = from_edge(c, 50001, SYN);
+		struct bf_in back = from_worker(c, &late, c->prev, FINAL);
+
+		soon.pkt.gre_seq = late.pkt.gre_seq = NUM(c->prev);
+		(void)establish(b, c, 40000);
+		expect_here(b, &soon, DP_R_DELIVERED_HOST, "the client is active");
+		pass_time(b, 10);
+		expect_asked(b, c, &late, c->prev);
+		expect_here(b, &back, DP_R_DELIVERED_HOST, "the client has no flow there");
+	}
+}
+
 static void test_affinity_when_backend_is_on_trial_then_it_binds_no_client(void **state)
 {
 	FOR_CELLS(c)
@@ -340,6 +357,8 @@ int main(void)
 			test_affinity_when_worker_returns_then_it_asks_the_edge_that_it_suspects),
 		cmocka_unit_test(
 			test_affinity_when_worker_returns_then_it_asks_the_owner_that_is_named),
+		cmocka_unit_test(
+			test_affinity_when_client_is_silent_then_previous_owner_is_asked_first),
 		cmocka_unit_test(test_affinity_when_backend_is_on_trial_then_it_binds_no_client),
 		cmocka_unit_test(test_affinity_when_another_worker_asks_then_known_client_is_taken),
 		cmocka_unit_test(

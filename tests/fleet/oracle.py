@@ -344,6 +344,11 @@ class Oracle:
             # After an outage, it also takes a client from an edge that it suspects.
             if self.is_old and self.case.fault.group and "split" in mishap.what:
                 continue
+            # A new flow may visit the failed worker, which had its row before.
+            is_unanswered = mishap.what.endswith(("flow (no reply)", "(no handshake)"))
+            is_early = self.case.calm_until < mishap.until < self.deadline
+            if self.broken and self.case.fault.group and is_unanswered and is_early:
+                continue
             # If the other edge holds the VIP, it cannot reach the backends of EDGE.
             is_during = self.case.calm_until < mishap.until < self.case.repaired
             if self._is_cut() and backend.node.name == EDGE and is_during:
