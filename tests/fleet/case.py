@@ -28,6 +28,7 @@ WARM_S = 4
 COMPARED_S = 30
 SURVEYED_HOSTS = range(100, 160)
 DISTANT_HOSTS = range(250, 254)
+NEW_MACHINES = "ephemeral-replaced|ephemeral-vanished"
 COUNT_NOISE = nft(
     APP,
     "prerouting",
@@ -268,6 +269,11 @@ class Case:
         texts = self.lab.observer.problems(self.concerns)
         if not self.is_served(self.repaired):
             texts.append("clients are not served")
+        # The other edge may keep the VIP, and then prefers its own backend.
+        may_keep = self.has(f"announce=layer2 variant={NEW_MACHINES}")
+        may_keep |= self.has("announce=floating fault=tunnel|machine")
+        if may_keep and self.has("roles=both local=prefer"):
+            return texts
         if self.has("hash!=source rate!=rare max-conns!=4"):
             used = {result.server for result in self.results(self.repaired)}
             for backend in self.victims:
