@@ -108,6 +108,23 @@ ok 'after a partition the provider is taken back from the loser' soon eval "is_w
 lab_ctl fra-3 node drain "$B" >/dev/null
 ok 'a drain moves the address' soon is_at "$A"
 
+# ---- an isolated holder that has a backend of its own, and still reaches the provider
+lab_echo spare "$A" 7000
+lab_ctl "$A" backend add s "$(lab_addr4 "$A"):7000" --standby >/dev/null
+asked=$(requests GET "$A")
+lab_ctl fra-3 node undrain "$B" >/dev/null
+soon eval "has_asked $A $asked && is_well"
+asked=$(requests GET "$B") moves=$(requests PUT "$A")
+lab_in "$A" nft 'table inet fault { chain in { type filter hook input priority 0; udp dport 51820 drop; }; }'
+soon eval "lab_state $A $B dead && lab_state $A fra-3 dead"
+ok 'the other edge takes the address, and checks it once more' soon eval "has_asked $B $((asked + 1)) && is_at $B"
+ok 'the isolated edge has not taken it back' is "$(requests PUT "$A")" "$moves"
+lab_in "$A" nft delete table inet fault
+lab_ctl "$A" backend rm "s/$(lab_addr4 "$A"):7000" --force >/dev/null
+soon is_well
+lab_ctl fra-3 node drain "$B" >/dev/null
+soon is_at "$A"
+
 # ---- a hook that hangs. Each run notes whether an earlier one, or a child of it, still holds the lock.
 use_hook <<-HOOK
 	#!/bin/sh

@@ -15,8 +15,27 @@ is_settled() { has_started fra-1 && has_started fra-2 && lab_ctl fra-3 wait --co
 ok 'clients are served over both families, and status has no problem' soon is_settled
 
 HOLDER=$(ethernet_holder $VIP4)
-ethernet_connect $VIP4 10 || lab_die "no connections to $VIP4"
 OTHER=$(ethernet_other "$HOLDER")
+
+# A traffic shaper has room only for gossip. The other edge then misses a service too, so both have the same rank.
+lab_echo own "$HOLDER" 7001
+lab_ctl "$HOLDER" service add own --vip 10.1.200.2 --port udp/7001 >/dev/null
+lab_ctl "$HOLDER" backend add own "$(lab_addr4 "$HOLDER"):7001" >/dev/null
+serves_own() { like "$(udp_whoami c 10.1.200.2 7001)" 'own *'; }
+ok 'a second service runs only on the holder' soon serves_own
+MESH=${LAB_WG_DEV[$HOLDER]}
+lab_in "$HOLDER" tc -b - <<<"qdisc add dev $MESH root handle 1: htb default 1
+	filter add dev $MESH parent 1: protocol ip prio 1 u32 match ip sport 7946 0xffff flowid 1:0
+	filter add dev $MESH parent 1: protocol ip prio 1 u32 match ip dport 7946 0xffff flowid 1:0
+	class add dev $MESH parent 1: classid 1:1 htb rate 1mbit
+	qdisc add dev $MESH parent 1:1 pfifo limit 0"
+ok "all the holder's tunnels break, and the other edge serves the VIP" soon ethernet_is_at "$OTHER" $VIP4
+ok '... while the holder serves its own service' soon serves_own
+lab_in "$HOLDER" tc qdisc del dev "$MESH" root
+lab_ctl "$HOLDER" service rm own --force >/dev/null
+ok 'the tunnels work again' soon eval "is_settled && ethernet_is_at $HOLDER $VIP4"
+
+ethernet_connect $VIP4 10 || lab_die "no connections to $VIP4"
 reports() { like "$(lab_ctl fra-3 status)" "*$HOLDER*$1*"; } # TEXT
 lab_in "$HOLDER" ip route del default
 ok 'the holder loses its default route, and the other edge serves the VIP' soon ethernet_is_at "$OTHER" $VIP4
@@ -26,17 +45,6 @@ ok 'control: without a gateway on any edge, the VIP returns' soon eval "is \$(et
 ok '... and serves the LAN' soon eval "is \"\$(udp_whoami r-fra $VIP4 7000)\" fra-3"
 for edge in "$HOLDER" "$OTHER"; do lab_in "$edge" ip route add default via 10.1.0.1; done
 ok 'the routes return' soon ethernet_is_at "$HOLDER" $VIP4
-
-# A traffic shaper has no room for GRE. Gossip passes.
-MESH=${LAB_WG_DEV[$HOLDER]}
-lab_in "$HOLDER" tc -b - <<<"qdisc add dev $MESH root handle 1: htb
-	class add dev $MESH parent 1: classid 1:1 htb rate 1mbit
-	qdisc add dev $MESH parent 1:1 pfifo limit 0
-	filter add dev $MESH parent 1: protocol ip prio 1 u32 match ip protocol 47 0xff flowid 1:1
-	filter add dev $MESH parent 1: protocol ipv6 prio 2 u32 match ip6 protocol 47 0xff flowid 1:1"
-ok "all the holder's tunnels break, and the other edge serves the VIP" soon ethernet_is_at "$OTHER" $VIP4
-lab_in "$HOLDER" tc qdisc del dev "$MESH" root
-ok 'the tunnels work again' soon ethernet_is_at "$HOLDER" $VIP4
 
 SERVER=$(lab_client4 fra)
 lab_app peer c $PEER serve
