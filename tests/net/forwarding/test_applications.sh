@@ -87,7 +87,7 @@ for row in "udp-up $UDP" "udp-down $UDP -R" "tcp-up $TCP" "tcp-down $TCP -R"; do
 	# shellcheck disable=SC2086
 	measure $row
 	name=${row%% *}
-	case $name in udp*) want=500 ;; *) want=10000 ;; esac
+	case $name in udp*) want=2000 ;; *) want=10000 ;; esac
 	ok "iperf3 $name, IPv4" arrived "$LAB_DIR/iperf-$name-4" $want
 	ok "iperf3 $name, IPv6" arrived "$LAB_DIR/iperf-$name-6" $want
 done
