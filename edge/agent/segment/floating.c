@@ -24,7 +24,7 @@ static uint64_t gap_ms(const struct agent *a, const struct hook_state *h, bool i
 		return backoff_ms < BACKOFF_MAX_MS ? backoff_ms : BACKOFF_MAX_MS;
 	if (!is_holder)
 		return GAP_MS;
-	if (!h->is_repeat && s->facts.misses_rival && a->view->contact == ROUTE_IN_TOUCH)
+	if (h->may_be_undone && a->view->contact == ROUTE_IN_TOUCH)
 		return RETAKE_MS;
 	return REPEAT_MS;
 }
@@ -43,6 +43,9 @@ void agent_floating_step(struct agent *a, struct held_vip *v, const struct elect
 		agent_say(a, "vip", &a->self, ip_text(&v->addr, ip), "moved to this node");
 	}
 	h->has_succeeded = false;
+	/* A later loss of the other edge may be this edge's own outage. A hook that waits for the end of
+	 * that outage would take the address back. */
+	h->may_be_undone &= a->segment->facts.misses_rival;
 	/* The other edges may have the same rank, and would leave the address here. */
 	if (is_holder && result->holder->segment.rank == MODEL_RANK_CUT &&
 	    !agent_fwd_announces(a, &v->addr))
@@ -56,7 +59,7 @@ void agent_floating_step(struct agent *a, struct held_vip *v, const struct elect
 		return;
 	memcpy(msg.addr, v->addr.b, sizeof(msg.addr));
 	h->is_taking = !is_holder;
-	h->is_repeat = is_holder && h->members == a->segment->members;
+	h->may_be_undone = !is_holder || h->members != a->segment->members;
 	h->is_running = !agent_fwd_ask(a, &msg);
 	h->members = h->is_running ? a->segment->members : 0;
 }

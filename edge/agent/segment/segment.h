@@ -21,7 +21,7 @@ struct held_vip {
 		bool is_running;
 		bool has_succeeded; /* and the claim is still to be published */
 		bool is_taking; /* the last run began while another edge was the holder, or none */
-		bool is_repeat; /* nothing had changed before the last run */
+		bool may_be_undone; /* the run followed the loss of an edge, which may run its hook too */
 		uint8_t failures;  /* in a row */
 		uint64_t ended_ms; /* 0 = never ran */
 		uint64_t members;  /* segment_state.members at the start of the last run */
