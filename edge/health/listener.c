@@ -92,6 +92,7 @@ static bool read_counters(const struct listener_query *q, struct listener *l)
 	const struct netns_counter list[] = {
 		{is_v4 ? "UdpInDatagrams" : "Udp6InDatagrams", &l->udp_received},
 		{is_v4 ? "UdpRcvbufErrors" : "Udp6RcvbufErrors", &l->udp_received},
+		{is_v4 ? "UdpInCsumErrors" : "Udp6InCsumErrors", &l->udp_corrupt},
 		{is_v4 ? "UdpOutDatagrams" : "Udp6OutDatagrams", &l->udp_sent},
 		{is_v4 ? "IpOutDiscards" : "Ip6OutDiscards", &l->send_errors},
 		{is_v4 ? "IpOutNoRoutes" : "Ip6OutNoRoutes", &l->send_errors},

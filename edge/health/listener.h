@@ -34,7 +34,7 @@ struct listener {
 	uint64_t cgroup_id; /* of the same socket; 0 if unknown */
 	struct model_queues queues;
 	/* Counters of the whole namespace. Only the last three include the other family. */
-	uint64_t ip_received, ip_delivered, udp_received, udp_sent, send_errors;
+	uint64_t ip_received, ip_delivered, udp_received, udp_corrupt, udp_sent, send_errors;
 	uint64_t listen_drops, flood_drops, rp_drops;
 };
 

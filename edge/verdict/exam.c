@@ -261,6 +261,8 @@ static struct verdict_finding examine_udp(const struct verdict_port *p,
 	uint32_t sent = sign[DP_SIGN_REQUEST] + sign[DP_SIGN_PROBE_SENT];
 	bool is_found = x->socket == VERDICT_SOCKET_FOUND;
 	bool is_witnessed = has_unserved_witness(p, now_ms);
+	bool can_see_arrival =
+		!x->is_guest || (!x->is_answer_due && x->filtered && !x->udp_received);
 
 	if ((x->is_answer_due && sign[DP_SIGN_PROBE_ANSWERED]) ||
 	    (is_found && fault_is_refusal(p->fault)) ||
@@ -268,13 +270,13 @@ static struct verdict_finding examine_udp(const struct verdict_port *p,
 		return NOTHING;
 	if (is_diverted(p, x, now_ms))
 		return INFERRED(FAULT_SILENT);
-	if (!x->is_guest && sign[DP_SIGN_PROBE_SENT] && !sign[DP_SIGN_PROBE_ANSWERED] &&
+	if (can_see_arrival && sign[DP_SIGN_PROBE_SENT] && !sign[DP_SIGN_PROBE_ANSWERED] &&
 	    !x->has_arrived)
 		return MEASURED(stopped_inbound(p, x));
 	if (!x->is_guest || !is_found || x->queued || x->drops ||
 	    (!is_single(p) && sign[DP_SIGN_REFUSED]))
 		return examine_replies(p, x, now_ms);
-	if (!sent)
+	if (!udp_requests(p, x))
 		return UNDECIDED;
 	if (has_reached_container(p, x, sent))
 		return p->trial_ms && !p->past.answered_ms && p->fault != FAULT_MUTE

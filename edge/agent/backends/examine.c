@@ -187,6 +187,15 @@ static bool seeks_nat_rule(const struct own_port *p)
 	       verdict_may_be_diverted(&p->record, p->exam->began_ms);
 }
 
+/* A one-way service knows few of its clients, so probes show whether its container's firewall still admits those. */
+static bool tests_guest_firewall(const struct own_backend *o, const struct own_port *p)
+{
+	const struct verdict_past *past = &p->record.past;
+
+	return o->way.ifindex && !is_answer_due(p) && !past->answered_ms &&
+	       past->stop == FAULT_BLOCKED && p->exam->socket == VERDICT_SOCKET_FOUND;
+}
+
 /* The counter DP_SIGN_PROBE_SENT shows whether a probe was delivered, so errors are ignored here. */
 static void send_probe(struct own_backend *o, const struct own_port *p,
 		       const struct ip_addr *source, uint8_t tcp_flags)
@@ -212,7 +221,7 @@ static void send_probe(struct own_backend *o, const struct own_port *p,
 	if (!vip)
 		return;
 	via = agent_path_carrier(o->agent, vip);
-	if (seeks_nat_rule(p)) {
+	if (seeks_nat_rule(p) || (tests_guest_firewall(o, p) && x->sent <= x->client_count)) {
 		packet.is_undeliverable = true;
 		(void)path_prober_send(&b->prober, b->mapw, via, o->model.token, &packet);
 		return;
@@ -324,7 +333,8 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	bool has_lost_clients;
 
 	facts.route = reply_route(o, p);
-	facts.has_arrived = x->has_arrived || l.has_half_open;
+	facts.has_arrived = x->has_arrived || l.has_half_open ||
+			    (tests_guest_firewall(o, p) && l.udp_corrupt > before->udp_corrupt);
 	facts.is_selective = has_passed(p) && x->sent > 1;
 	/* A slow application makes the later probes necessary too, but it answers all of them. */
 	facts.admits_no_client = has_passed(p) && !x->is_ack_sent && x->client_count &&

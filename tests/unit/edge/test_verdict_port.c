@@ -452,6 +452,25 @@ static void test_a_blocked_one_way_container_is_found_although_datagrams_are_rar
 	}
 }
 
+static void test_probes_tell_a_blocked_one_way_container_from_an_allow_list(void **state)
+{
+	struct verdict_exam exam = {FOUND, .is_guest = true, .filtered = 2};
+
+	(void)state;
+	begin(UDP | FRESH);
+	verdict_port_admits(&port, &client);
+	verdict_port_exam_begin(&port, now_ms);
+	port.round.sign[DP_SIGN_PROBE_SENT] = 2;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_BLOCKED);
+	exam.has_arrived = true;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
+
+	/* The firewall has banned the known clients, but admits a new one. */
+	exam.has_arrived = false;
+	exam.udp_received = port.round.sign[DP_SIGN_REQUEST] = 1;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
+}
+
 static void
 test_a_blocked_port_that_has_inherited_the_clients_gives_way_to_an_idle_one(void **state)
 {
@@ -581,6 +600,7 @@ int main(void)
 		cmocka_unit_test(test_a_collector_stalls_only_when_it_drops),
 		cmocka_unit_test(test_a_collector_that_has_read_promptly_stalls_without_a_drop),
 		cmocka_unit_test(test_a_one_way_port_that_has_worked_fails_over_and_returns),
+		cmocka_unit_test(test_probes_tell_a_blocked_one_way_container_from_an_allow_list),
 		cmocka_unit_test(test_a_one_way_port_that_closes_fails_although_it_had_a_queue),
 		cmocka_unit_test(
 			test_a_blocked_one_way_container_is_found_although_datagrams_are_rare),
