@@ -152,15 +152,18 @@ static uint32_t udp_requests(const struct verdict_port *p, const struct verdict_
 	return p->round.sign[DP_SIGN_REQUEST] + (x->is_answer_due ? probes : 0);
 }
 
+/* An unseen socket may be in a pod or VM, whose errors this namespace does not count. */
 static bool has_send_errors(const struct verdict_port *p, const struct verdict_exam *x)
 {
-	return x->send_errors && 2 * x->send_errors >= udp_requests(p, x);
+	return x->socket == VERDICT_SOCKET_FOUND && x->send_errors &&
+	       2 * x->send_errors >= udp_requests(p, x);
 }
 
 void verdict_note_send_errors(struct verdict_port *p, int64_t count, uint64_t since_ms,
 			      uint64_t now_ms)
 {
-	const struct verdict_exam x = {.send_errors = (uint64_t)MAX(count, 0)};
+	const struct verdict_exam x = {.socket = VERDICT_SOCKET_FOUND,
+				       .send_errors = (uint64_t)MAX(count, 0)};
 	bool is_same_silence = p->silence.since_ms && p->silence.since_ms <= since_ms;
 
 	if (is_same_silence && p->round.sign[DP_SIGN_OPENED] && has_send_errors(p, &x)) {

@@ -8,6 +8,7 @@ static void test_a_partial_shortfall_does_not_hide_where_replies_stop(void **sta
 					      .route = FAULT_NO_ROUTE};
 	const struct verdict_exam sends = {FOUND, .is_guest = true, .udp_received = 3,
 					   .udp_sent = 1};
+	const struct verdict_exam pod = {ABSENT, .send_errors = 2};
 	const struct verdict_exam checked = {SELECTIVE_GUEST, .is_answer_due = true,
 					     .udp_received = 9, .udp_sent = 9};
 	const struct verdict_share fallen = {.shortfall = VERDICT_SHARE_FELL,
@@ -21,6 +22,14 @@ static void test_a_partial_shortfall_does_not_hide_where_replies_stop(void **sta
 					     .is_witnessed = true};
 
 	(void)state;
+	/* The send errors of a host are not those of its pods. */
+	begin(UDP);
+	verdict_port_exam_begin(&port, now_ms);
+	port.share = fallen;
+	port.past.visibility = VERDICT_HIDDEN;
+	port.round.sign[DP_SIGN_REQUEST] = port.round.sign[DP_SIGN_OPENED] = 1;
+	assert_int_equal(verdict_examine(&port, &pod, now_ms).fault, FAULT_PARTIAL);
+
 	/* A NAT rule sends the requests to a missing host, and another application has a send error. */
 	begin(UDP);
 	verdict_port_exam_begin(&port, now_ms);
