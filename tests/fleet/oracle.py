@@ -105,6 +105,10 @@ class Oracle:
     def _is_unexpected(self, problem):
         is_true = problem["id"] == "service_full" and self.has("max-conns=4")
         is_true |= problem["id"] == "no_backend" and self._may_be_forgotten()
+        # An upgrade restarts the relay.
+        is_true |= "edgeproxy is not running" in problem["text"] and any(
+            f"backend {name}/" in problem["text"] for name in self.case.mesh.upgraded
+        )
         is_excused = any(b.spec in problem["text"] for b in self.misjudged)
         # The same misjudgement of the last release can name only the backend's port.
         is_excused |= problem["id"] == "clients_unserved" and any(
