@@ -70,6 +70,7 @@ is_at() { # EDGE: by status and by the provider's route, and a client is served
 is_well() { lab_ctl fra-3 status --check && lab_sees fra-1 3 && lab_sees fra-2 3; }
 requests() { grep -c "^$1 $VIP $(lab_addr4 "$2")\$" "$HOOKS/requests"; } # METHOD EDGE
 has_asked() { [ "$(requests GET "$1")" -gt "$2" ]; }			 # EDGE MORE-THAN
+hook_runs() { grep -c hook_started "$LAB_DIR/$1/edgefwd.log"; }		 # EDGE
 cut_off() { lab_in r-fra nft "add table inet fault; add chain inet fault from { type filter hook prerouting priority 0; }; add rule inet fault from iifname $1 drop"; }
 
 ok 'a failing hook shows on another node, with its last line' soon reports "floating_hook_failed *vip $VIP: exit 22: curl*503"
@@ -93,8 +94,11 @@ lab_start "$A" edged
 ok 'after a restart the holder checks the address, and keeps it' soon eval "has_asked $A $asked && is_well && is_at $A"
 ok 'the other edge has not moved it' is "$(requests PUT "$B")" 0
 
+sleep 4 # A holder repeats its hook only after this pause.
+runs=$(hook_runs "$A")
 cut_off "$A"
 ok 'the holder dies, and the other edge takes the address' soon is_at "$B"
+ok 'the former holder has started no hook' is "$(hook_runs "$A")" "$runs"
 asked=$(requests GET "$B") moves=$(requests PUT "$A")
 lab_in r-fra nft delete table inet fault
 ok 'the hook runs again when a member returns' soon eval "has_asked $B $asked && is_well"
