@@ -83,6 +83,13 @@ static bool is_closed(const struct verdict_port *p, const struct verdict_exam *x
 	       (sign[DP_SIGN_REFUSED] && has_unserved_witness(p, now_ms));
 }
 
+/* More datagrams have arrived than the queue now holds. */
+static bool has_drained(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	return is_single(p) && !x->drops && x->queued <= DATAGRAM_BYTES &&
+	       p->round.sign[DP_SIGN_REQUEST] > DATAGRAM_BYTES / DATAGRAM_MIN_BYTES;
+}
+
 /* A flood can also keep a queue full, so an overflowing one needs a witness, unless it had stalled before. */
 static bool is_stalled(const struct verdict_port *p, const struct verdict_exam *x, uint64_t now_ms)
 {
@@ -91,10 +98,9 @@ static bool is_stalled(const struct verdict_port *p, const struct verdict_exam *
 	uint32_t opened = p->round.sign[DP_SIGN_ACCEPTED];
 	uint32_t kept = p->fault == FAULT_STALLED ? (opened + 1) / 2 : opened;
 	bool has_accepted = p->round.has_served && x->queued < x->queued_before + kept;
-	bool has_drained = is_single(p) && !x->drops && x->queued <= DATAGRAM_BYTES &&
-			   p->round.sign[DP_SIGN_REQUEST] > DATAGRAM_BYTES / DATAGRAM_MIN_BYTES;
-	bool has_read = p->l4_proto == IPPROTO_TCP ? has_accepted
-						   : p->round.sign[DP_SIGN_REPLY] || has_drained;
+	bool has_read = p->l4_proto == IPPROTO_TCP
+				? has_accepted
+				: p->round.sign[DP_SIGN_REPLY] || has_drained(p, x);
 
 	if (!x->queued_before || x->queued < x->queued_before || has_read)
 		return false;
@@ -494,9 +500,9 @@ static bool may_get_only_polls(const struct verdict_port *p, enum fault cause)
 /* On a busy machine, even a prompt reader often has one datagram waiting. */
 static bool has_empty_queue(const struct verdict_port *p, const struct verdict_exam *x)
 {
-	uint32_t most = p->l4_proto == IPPROTO_UDP ? DATAGRAM_BYTES : 0;
-
-	return !x->queued && x->queued_before <= most;
+	if (p->l4_proto == IPPROTO_TCP)
+		return !x->queued && !x->queued_before;
+	return (!x->queued || has_drained(p, x)) && x->queued_before <= DATAGRAM_BYTES;
 }
 
 struct verdict_finding verdict_examine(const struct verdict_port *p, const struct verdict_exam *x,

@@ -385,6 +385,18 @@ static void test_a_collector_that_has_read_promptly_stalls_without_a_drop(void *
 	assert_int_equal(port.fault, FAULT_STALLED);
 }
 
+static void test_a_busy_collector_is_prompt_although_its_newest_datagram_waits(void **state)
+{
+	const struct verdict_exam exam = {ARRIVES, .queued = 832};
+
+	(void)state;
+	begin(UDP | FRESH);
+	port.round.sign[DP_SIGN_REQUEST] = 1;
+	assert_false(verdict_examine(&port, &exam, now_ms).is_prompt);
+	port.round.sign[DP_SIGN_REQUEST] = 7;
+	assert_true(verdict_examine(&port, &exam, now_ms).is_prompt);
+}
+
 static void test_a_one_way_port_that_has_worked_fails_over_and_returns(void **state)
 {
 	const struct scene reads = {.traits = UDP | NO_PROBES,
@@ -599,6 +611,8 @@ int main(void)
 		cmocka_unit_test(test_both_sampled_clients_of_a_burst_become_known),
 		cmocka_unit_test(test_a_collector_stalls_only_when_it_drops),
 		cmocka_unit_test(test_a_collector_that_has_read_promptly_stalls_without_a_drop),
+		cmocka_unit_test(
+			test_a_busy_collector_is_prompt_although_its_newest_datagram_waits),
 		cmocka_unit_test(test_a_one_way_port_that_has_worked_fails_over_and_returns),
 		cmocka_unit_test(test_probes_tell_a_blocked_one_way_container_from_an_allow_list),
 		cmocka_unit_test(test_a_one_way_port_that_closes_fails_although_it_had_a_queue),
