@@ -182,6 +182,8 @@ static void note_requests(struct verdict_port *p, const struct verdict_traffic *
 		return;
 	if (!verdict_port_knows(p, &t->asked))
 		p->past.stranger = t->asked;
+	if (ip_is_zero(&p->past.earliest))
+		p->past.earliest = t->asked;
 	if (t->sign[DP_SIGN_REQUEST])
 		note_size(p, t->asked_bytes);
 	if (is_witness(p, verdict_client_tag(&t->asked), verdict_client_tag(&s->asker)) &&

@@ -83,6 +83,7 @@ struct verdict_port {
 		struct ip_addr known[VERDICT_CLIENTS];	 /* admitted clients, newest first */
 		uint16_t recognized[VERDICT_RECOGNIZED]; /* their tags, likewise */
 		struct ip_addr stranger; /* the latest client that was not recognized */
+		struct ip_addr earliest; /* the port's first client */
 		uint16_t opener;	 /* the tag of the latest new flow's client */
 		bool is_opener_witness;
 		float session_share; /* of recent observations had requests of older UDP flows */

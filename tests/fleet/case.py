@@ -84,6 +84,9 @@ class Case:
         self._start_holders(regions)
         began = time.monotonic()
         self.compared_until = began + COMPARED_S * self.has("app=one-way")
+        if self.fault.noise:  # It must not be aimed at a temporary candidate.
+            time.sleep(self.compared_until - began)
+            began = time.monotonic()
         # During a slow start, some flows go to a region that gets none afterwards.
         if self.has("slow_start=4s spill=80") or self.has("slow_start=4s dial=fra:0"):
             time.sleep(WARM_S)

@@ -429,10 +429,9 @@ calm("garbage-flood", FLOOD, needs="protocol=udp closed=default")
 NOT_ALLOWED = (
     "iif != lo " + REQUEST + " {nft_ip} saddr != {{ {clients}, {net}0/{prefix} }}"
 )
-# Only replies tell a worker which clients its firewall is meant to admit.
 for verb in "drop", "reject":
     rule = nft(APP, "input", f"{NOT_ALLOWED} {verb}")
     # A pod that ignores the datagrams that its siblings answer looks like a hung one.
     if verb == "drop":
         rule = on_all_backends(rule, "place=kubernetes protocol=udp check!=request")
-    calm(f"allow-list-{verb}", STRANGERS, rule, needs="origin=home app!=one-way")
+    calm(f"allow-list-{verb}", STRANGERS, rule, needs="origin=home")

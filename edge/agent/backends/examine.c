@@ -294,6 +294,9 @@ static void exam_begin(struct own_backend *o, struct own_port *p, uint64_t now_m
 		add_source(x, &r->past.known[i]);
 	x->client_count = x->count;
 	add_source(x, agent_path_vip(o));
+	/* A one-way service learns no client while its firewall admits the VIP. */
+	if (r->l4_proto == IPPROTO_UDP && ip_is_zero(&r->past.known[0]))
+		add_source(x, &r->past.earliest);
 	add_source(x, &r->sibling.client);
 	add_source(x, &r->silence.asker);
 	if (x->count)
@@ -333,9 +336,13 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	bool has_lost_clients;
 
 	facts.route = reply_route(o, p);
-	facts.has_arrived = x->has_arrived || l.has_half_open ||
-			    (tests_guest_firewall(o, p) && l.udp_corrupt > before->udp_corrupt);
+	facts.has_arrived = x->has_arrived || l.has_half_open;
 	facts.is_selective = has_passed(p) && x->sent > 1;
+	if (tests_guest_firewall(o, p) && l.udp_corrupt > before->udp_corrupt) {
+		facts.has_arrived = true;
+		facts.is_selective =
+			l.udp_corrupt - before->udp_corrupt < r->round.sign[DP_SIGN_PROBE_SENT];
+	}
 	/* A slow application makes the later probes necessary too, but it answers all of them. */
 	facts.admits_no_client = has_passed(p) && !x->is_ack_sent && x->client_count &&
 				 x->sent > x->client_count &&
