@@ -294,9 +294,8 @@ static struct verdict_finding examine_udp(const struct verdict_port *p,
 	if (x->is_answer_due)
 		return MEASURED(stopped_inbound(p, x));
 	/* The probes of some clients pass an allow list, and so may an earlier witness's datagram. */
-	if (x->has_arrived && !p->sibling.has_failed &&
-	    (x->is_selective || (!p->silence.findings && !has_new_witness(p))))
-		return NOTHING;
+	if (x->has_arrived && !p->sibling.has_failed && (x->is_selective || !has_new_witness(p)))
+		return x->is_selective ? NOTHING : UNDECIDED;
 	/* An earlier witness may have sent a long poll, which passed an allow list. */
 	if (x->filtered && p->past.replied_ms && p->share.shortfall && !p->share.is_witnessed &&
 	    !has_new_witness(p))

@@ -76,9 +76,8 @@ KNOWN = [
     Known(
         "a one-way pod whose firewall rejects strangers looks closed",
         "false report: |locality: |promise 8: log without a cause|control: only ",
-        lambda case: case.has(
-            "place=kubernetes app=one-way fault=calm-allow-list-reject"
-        ),
+        lambda case: case.has("place=kubernetes app=one-way")
+        and case.fault.name.endswith("allow-list-reject"),
     ),
 ]
 

@@ -477,9 +477,12 @@ static void test_probes_tell_a_blocked_one_way_container_from_an_allow_list(void
 	exam.has_arrived = true;
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
 
+	/* Only strangers have come since the finding that started the probes. */
+	port.round.sign[DP_SIGN_REQUEST] = port.silence.findings = 1;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
+
 	/* A sibling's client is outside the allow list. It matters once that sibling has failed. */
 	exam.is_selective = true;
-	port.round.sign[DP_SIGN_REQUEST] = 1;
 	port.silence.witness_ms = now_ms;
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
 	port.sibling.has_failed = true;
