@@ -89,6 +89,14 @@ class Oracle:
         # Long polls hold all its places, so it serves no new client.
         return backend.role == "first" and self.has("max-conns=4 app=polls")
 
+    def _have_victims_vanished(self, node):
+        """Whether all victims are on ephemeral nodes that this node cannot reach."""
+        case = self.case
+        return self.broken and all(
+            b.node in case.mesh.ephemeral and case.fault.cuts(node, b.node)
+            for b in self.broken
+        )
+
     def _may_be_forgotten(self):
         """Whether a node can forget all backends. The packets then stop at the edge."""
         fault, mesh = self.case.fault, self.case.mesh
@@ -250,6 +258,9 @@ class Oracle:
             if node.name in self.case.mesh.old and not problem["hop"]:
                 return self.case.concerns(problem)
             is_named = name in (problem.get("services") or ())
+            # A silent ephemeral node is no problem, but the lack of places is one.
+            if problem["id"] == "service_full" and self._have_victims_vanished(node):
+                return is_named
             return is_named and (not hops or problem["hop"] in hops)
 
         silent = [
