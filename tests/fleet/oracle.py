@@ -248,7 +248,8 @@ class Oracle:
             is_workers = "way_back" in hops and self.has("return=direct")
             # Only a worker sees that clients do not acknowledge its replies.
             is_workers |= self.has("fault=provider-drops-replies")
-            regions = {HOME} if self.case.fault.hits_all and not is_workers else regions
+            is_at_edge = self.case.fault.hits_all or self.has("fault=tunnel")
+            regions = {HOME} if is_at_edge and not is_workers else regions
             samples = [s for s in samples if s.node.region in regions]
         if self.case.fault.name.endswith("unplugged"):
             samples = [s for s in samples if s.node.name == EDGE]
