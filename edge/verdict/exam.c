@@ -75,6 +75,10 @@ static bool is_closed(const struct verdict_port *p, const struct verdict_exam *x
 	if (x->socket == VERDICT_SOCKET_FOUND || sign[DP_SIGN_PROBE_ANSWERED] ||
 	    sign[DP_SIGN_ACCEPTED])
 		return false;
+	/* The clients' refusals include "host unreachable" for the target of a NAT rule. */
+	if (!x->is_guest && p->past.visibility != VERDICT_VISIBLE && p->l4_proto == IPPROTO_TCP &&
+	    sign[DP_SIGN_PROBE_SENT])
+		return sign[DP_SIGN_PROBE_REFUSED];
 	if (is_absent(p, x))
 		return (p->past.visibility == VERDICT_VISIBLE &&
 			(p->fault || sign[DP_SIGN_OPENED])) ||

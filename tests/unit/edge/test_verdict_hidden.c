@@ -169,9 +169,26 @@ static void test_an_earlier_pause_of_replies_is_forgotten(void **state)
 	assert_int_equal(port.fault, FAULT_MUTE);
 }
 
+static void test_a_pod_that_the_host_cannot_reach_is_not_closed(void **state)
+{
+	const struct verdict_exam exam = {ABSENT, .is_answer_due = true};
+
+	(void)state;
+	begin(0);
+	verdict_port_exam_begin(&port, now_ms);
+	port.past.visibility = VERDICT_UNTESTED;
+	port.fault = FAULT_SILENT;
+	port.round.sign[DP_SIGN_PROBE_SENT] = 6;
+	port.round.sign[DP_SIGN_REFUSED] = 30;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_SILENT);
+	port.round.sign[DP_SIGN_PROBE_REFUSED] = 1;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_CLOSED);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_a_pod_that_the_host_cannot_reach_is_not_closed),
 		cmocka_unit_test(test_an_application_that_crashes_again_without_serving_stays_out),
 		cmocka_unit_test(
 			test_an_application_that_has_served_or_had_no_client_returns_at_once),
