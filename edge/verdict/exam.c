@@ -204,8 +204,9 @@ bool verdict_may_be_diverted(const struct verdict_port *p, uint64_t now_ms)
 static enum fault unreplied(const struct verdict_port *p, const struct verdict_exam *x)
 {
 	float due = (float)udp_requests(p, x) * (p->share.shortfall ? p->share.expected : 1);
-	/* A single request may be a long poll, so it overrules only the shared counters of a host. */
-	bool is_inconclusive = x->is_guest ? due < 2 : !udp_requests(p, x);
+	/* The requests may all be long polls, so they overrule only the shared counters of a host. */
+	bool is_inconclusive =
+		x->is_guest ? due < 2 || p->share.may_have_polls : !udp_requests(p, x);
 
 	if (x->socket != VERDICT_SOCKET_FOUND || is_forwarded(p, x))
 		return FAULT_SILENT;

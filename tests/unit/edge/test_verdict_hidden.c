@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Faults that the served share cannot show: crash loops, one stuck listener, and UDP clients that keep their sockets. */
+/* Faults that the served share cannot show: crash loops, one stuck listener, lost packets of guests, and UDP clients that keep their sockets. */
 #include "tests/unit/edge/port_player.h"
 
 static void run(const struct scene *s, unsigned duration_ms, bool has_requests)
@@ -185,9 +185,28 @@ static void test_a_pod_that_the_host_cannot_reach_is_not_closed(void **state)
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_CLOSED);
 }
 
+static void test_a_round_of_long_polls_does_not_hide_that_a_container_loses_replies(void **state)
+{
+	const struct verdict_exam exam = {FOUND, .is_guest = true, .udp_received = 3,
+					  .udp_sent = 1};
+
+	(void)state;
+	begin(UDP);
+	verdict_port_exam_begin(&port, now_ms);
+	port.share = (struct verdict_share){
+		.shortfall = VERDICT_SHARE_FELL, .expected = 0.7f, .may_have_polls = true};
+	port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_REQUEST] = 3;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).stop, FAULT_MUTE);
+	port.past.stop = FAULT_REPLY_LOST;
+	port.past.stop_ms = now_ms;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).stop, FAULT_REPLY_LOST);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(
+			test_a_round_of_long_polls_does_not_hide_that_a_container_loses_replies),
 		cmocka_unit_test(test_a_pod_that_the_host_cannot_reach_is_not_closed),
 		cmocka_unit_test(test_an_application_that_crashes_again_without_serving_stays_out),
 		cmocka_unit_test(
