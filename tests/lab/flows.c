@@ -364,7 +364,8 @@ static bool command(bool *is_due)
 
 static int hold(size_t udp, size_t tcp)
 {
-	struct epoll_event ev[BATCH];
+	/* Each pass reads all answers. Otherwise a slow client would take unread ones for losses. */
+	static struct epoll_event ev[FLOWS_MAX + 1];
 	bool is_due = false;
 
 	flow_count = udp + tcp;
@@ -375,7 +376,7 @@ static int hold(size_t udp, size_t tcp)
 		begin(&flows[i], now_ms());
 	}
 	for (;;) {
-		int n = epoll_wait(ep_fd, ev, BATCH, 10);
+		int n = epoll_wait(ep_fd, ev, FLOWS_MAX + 1, 10);
 		int64_t now = now_ms();
 
 		for (int i = 0; i < n; i++) {
