@@ -56,6 +56,8 @@ struct verdict_finding verdict_refusal(const struct verdict_port *p, const struc
 	/* A firewall may refuse strangers in the name of a working application. */
 	if (x->socket == VERDICT_SOCKET_FOUND || !is_expected(p, x))
 		return NOTHING;
+	if (verdict_senders_exist(&p->senders))
+		return p->round.has_refused_sender ? closed(p, x) : NOTHING;
 	if (is_absent(p, x) || verdict_port_knows(p, client) || !p->past.answered_ms)
 		return closed(p, x);
 	return UNDECIDED;
@@ -79,6 +81,8 @@ static bool is_closed(const struct verdict_port *p, const struct verdict_exam *x
 	if (!x->is_guest && p->past.visibility != VERDICT_VISIBLE && p->l4_proto == IPPROTO_TCP &&
 	    sign[DP_SIGN_PROBE_SENT])
 		return sign[DP_SIGN_PROBE_REFUSED];
+	if (verdict_senders_exist(&p->senders))
+		return sign[DP_SIGN_PROBE_REFUSED] || p->round.has_refused_sender;
 	if (is_absent(p, x))
 		return (p->past.visibility == VERDICT_VISIBLE &&
 			(p->fault || sign[DP_SIGN_OPENED])) ||

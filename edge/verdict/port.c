@@ -13,9 +13,10 @@
 #define PAUSE_MS 10000u	   /* without traffic: what follows is a new episode */
 /* Shorter than a conviction, so backends that fall silent together do not accuse each other. */
 #define SERVING_MS 2000u
-#define WITNESS_MS 6000u /* spans a client's usual timeouts */
-#define JUDGED_MS 2000u	 /* after the last new flow, the share has all its evidence */
-#define LEAVING_MS 1000u /* until all edges have heard of an ejection */
+#define WITNESS_MS 6000u    /* spans a client's usual timeouts */
+#define JUDGED_MS 2000u	    /* after the last new flow, the share has all its evidence */
+#define LEAVING_MS 1000u    /* until all edges have heard of an ejection */
+#define ICMP_PAUSE_MS 1500u /* a kernel refuses each sender at least once a second */
 #define STEADY_ANSWERS 5u
 #define DIALOGUE_ANSWERS 32u /* more than the handshake of a one-way flow has */
 #define CROWD_CLIENTS 64u    /* a port with so many new clients is public: anybody is a witness */
@@ -103,6 +104,28 @@ bool verdict_port_is_witnessed(const struct verdict_port *p, uint64_t now_ms)
 {
 	return p->share.is_inherited ||
 	       (p->silence.witness_ms && now_ms - p->silence.witness_ms < WITNESS_MS);
+}
+
+void verdict_port_note_refusal(struct verdict_port *p, const struct ip_addr *client)
+{
+	p->round.has_refused_sender |=
+		verdict_senders_refuse(&p->senders, verdict_client_tag(client));
+}
+
+static void note_senders(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
+{
+	float requests = t->sign[DP_SIGN_REQUEST], refused = t->sign[DP_SIGN_REFUSED];
+	/* The first examination shows whether the socket is visible. */
+	bool is_unseen = p->examine_ms && p->past.visibility != VERDICT_VISIBLE;
+
+	if (p->l4_proto != IPPROTO_UDP || p->past.answered_ms || !is_unseen) {
+		p->senders = (struct verdict_senders){0};
+		return;
+	}
+	if (requests)
+		verdict_senders_count(&p->senders, MIN(refused / requests, 1));
+	if (now_ms > p->past.refused_ms + ICMP_PAUSE_MS)
+		verdict_senders_admit(&p->senders, verdict_client_tag(&t->asked));
 }
 
 /* ---- traffic */
@@ -415,6 +438,7 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 		note_answers(p, t, now_ms);
 	if (t->sign[DP_SIGN_CLOSED] && !t->sign[DP_SIGN_REFUSED])
 		note_close(p);
+	note_senders(p, t, now_ms);
 	verdict_port_admits(p, &t->served);
 	/* Of flows that come together, the address is the first one's and the tags are the last one's. */
 	recognize(p, t->clients.served);

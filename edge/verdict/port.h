@@ -19,6 +19,7 @@
 #include "bpf/abi/dp_abi.h"
 #include "edge/model/fault.h"
 #include "edge/verdict/group.h"
+#include "edge/verdict/senders.h"
 #include "edge/verdict/share.h"
 
 #define VERDICT_CLIENTS 4     /* whose addresses are kept for probes */
@@ -110,6 +111,7 @@ struct verdict_port {
 	} sibling;
 	struct verdict_share share;
 	struct verdict_group group;
+	struct verdict_senders senders; /* while the port has no visible socket and no answer */
 	struct verdict_restart {
 		bool is_unproven; /* the application has restarted, and has served no flow since */
 		float asked;	  /* the flows that it has got meanwhile */
@@ -144,7 +146,8 @@ struct verdict_port {
 	} silence;
 	struct verdict_round { /* since the examination began */
 		uint32_t sign[DP_SIGNS];
-		bool has_served; /* a new flow */
+		bool has_served;	 /* a new flow */
+		bool has_refused_sender; /* see verdict_senders_refuse() */
 	} round;
 	uint64_t examine_ms; /* no examination begins earlier */
 
@@ -164,6 +167,8 @@ static inline bool verdict_port_has_worked(const struct verdict_port *p)
 	return p->past.answered_ms || p->past.has_received;
 }
 void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms);
+/* The port has just refused this client. Call this after an observation that has counted the refusal. */
+void verdict_port_note_refusal(struct verdict_port *p, const struct ip_addr *client);
 /* The DP_CLIENT_TAG() of an address, or 0 for the zero address. */
 uint16_t verdict_client_tag(const struct ip_addr *client);
 /* Remembers a client that the backend's firewall admits. */

@@ -73,12 +73,6 @@ KNOWN = [
         and not (case.fault.group or case.fault.hits_all)
         and not case.has("fault=app-killed|app-quits second=none|app-killed|drain"),
     ),
-    Known(
-        "a one-way pod whose firewall rejects strangers looks closed",
-        "false report: |locality: |promise 8: log without a cause|control: only ",
-        lambda case: case.has("place=kubernetes app=one-way")
-        and case.fault.name.endswith("allow-list-reject"),
-    ),
 ]
 
 

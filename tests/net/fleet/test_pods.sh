@@ -17,6 +17,7 @@ faults=(
 	'guard-restores,app=long'
 	'calm-only-protocol-scan,protocol=udp'
 	calm-only-allow-list-drop
+	'calm-allow-list-reject,protocol=udp,app=one-way'
 )
 # The pods' refusals must not hide the send errors of an application on their host.
 neighbours='fault=postrouting-drop,protocol=udp,check=request place=kubernetes,fault=app-quits,scope=region,far=none'

@@ -142,6 +142,8 @@ static void step(const struct scene *s, bool has_request)
 	t.sign[DP_SIGN_PROBE_ANSWERED] = has_probe && (s->traits & ANSWERS_PROBES);
 	now_ms += STEP_MS;
 	verdict_port_observe(&port, &t, now_ms);
+	if (t.sign[DP_SIGN_REFUSED])
+		verdict_port_note_refusal(&port, &t.asked);
 	exam.is_answer_due = !(s->traits & UDP);
 	if (exam_end_ms == now_ms) {
 		verdict_port_exam_end(&port, verdict_examine(&port, &exam, now_ms), now_ms);
