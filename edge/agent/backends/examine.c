@@ -228,6 +228,9 @@ static void send_probe(struct own_backend *o, const struct own_port *p,
 	}
 	if (is_answer_due(p)) {
 		(void)path_prober_send(&b->prober, b->mapw, via, o->model.token, &packet);
+		/* The check's datagram meets a new NAT rule, but an arrival probe may pass it. */
+		if (verdict_may_be_diverted(&p->record, x->began_ms))
+			return;
 		packet.sport =
 			0; /* an ICMP error about the arrival probe would count as the answer */
 	}

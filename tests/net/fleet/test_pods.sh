@@ -23,6 +23,7 @@ faults=(
 neighbours='fault=postrouting-drop,protocol=udp,check=request place=kubernetes,fault=app-quits,scope=region,far=none'
 # The pods' rules turn connection tracking on, which must not hide a new NAT rule from the probes.
 neighbours+=' fault=prerouting-stale-dnat,protocol=udp,app=one-way'
+neighbours+=' fault=prerouting-stale-dnat,protocol=udp,app=one-way,check=request'
 # One late reply must not make an allow list look like a partial loss.
 neighbours+=' fault=calm-only-allow-list-drop,protocol=udp,app=polls,rate=rare,check=request,max-conns=4'
 KIND=fleet CASE="${faults[*]/#/place=kubernetes,fault=} $neighbours" exec python3 -B tests/fleet
