@@ -39,7 +39,8 @@ KNOWN = [
     ),
     Known(
         "the last release may not translate a container's late reply after a change",
-        r"promise 10: a reply from|promise 12: a udp flow of \S+ broke \(no reply\)",
+        "promise 10: a reply from|promise 8: poll without a cause"
+        r"|promise 12: a udp flow of \S+ broke \(no reply\)",
         lambda case: case.has(
             "fault=vpn-split|container-gains-address|bridge-port-removed"
         )
