@@ -23,7 +23,6 @@
 #include "edge/verdict/share.h"
 
 #define VERDICT_CLIENTS 4     /* whose addresses are kept for probes */
-#define VERDICT_RECOGNIZED 32 /* clients that are recognized */
 #define VERDICT_TRIAL_PCT 2u  /* of its weight, at the start of a trial */
 #define VERDICT_ROUND_MS 750u /* one examination; shorter than TCP's first retransmission */
 
@@ -81,8 +80,8 @@ struct verdict_port {
 		uint32_t failures;  /* DP_TALLY_FAILED, since it last served or finished a flow */
 		uint64_t stuck_ms;  /* a limit has kept a flow away after such a failure */
 		uint64_t sizes;	    /* of requests while it answered: a bit for each, modulo 64 */
-		struct ip_addr known[VERDICT_CLIENTS];	 /* admitted clients, newest first */
-		uint16_t recognized[VERDICT_RECOGNIZED]; /* their tags, likewise */
+		struct ip_addr known[VERDICT_CLIENTS]; /* admitted clients, newest first */
+		struct verdict_tags recognized;	       /* their tags, likewise */
 		struct ip_addr stranger; /* the latest client that was not recognized */
 		struct ip_addr earliest; /* the port's first client */
 		uint16_t opener;	 /* the tag of the latest new flow's client */
@@ -196,6 +195,8 @@ void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, 
 bool verdict_port_wants_queues(const struct verdict_port *p, uint64_t now_ms);
 /* Records a look at the accept queues, and sets the fault if one of them is stuck. */
 void verdict_port_note_queues(struct verdict_port *p, struct model_queues q, uint64_t now_ms);
+/* Ends the fault if the port serves its clients again, or if the fault has expired. Each observation calls this. */
+void verdict_port_end_fault_if_over(struct verdict_port *p, uint64_t now_ms);
 /* Ends the silence and the fault. */
 void verdict_port_clear(struct verdict_port *p);
 /* The same, because the application may have restarted. If its previous run served no client either, it must pass a trial. */

@@ -10,13 +10,10 @@
 #ifndef EDGE_VERDICT_SENDERS_H
 #define EDGE_VERDICT_SENDERS_H
 
-#include <stdbool.h>
-#include <stdint.h>
-
-#define VERDICT_SENDERS 32
+#include "edge/verdict/tags.h"
 
 struct verdict_senders {
-	uint16_t admitted[VERDICT_SENDERS]; /* newest first */
+	struct verdict_tags admitted;
 	uint16_t last_refused;
 	float refused_share; /* of recent datagrams */
 	float known_share;   /* of recent admitted datagrams had a sender that was in the list */
@@ -24,7 +21,7 @@ struct verdict_senders {
 
 static inline bool verdict_senders_exist(const struct verdict_senders *s)
 {
-	return s->admitted[0] != 0;
+	return s->admitted.tag[0] != 0;
 }
 /* Records a datagram that was not refused. */
 void verdict_senders_admit(struct verdict_senders *s, uint16_t sender);
