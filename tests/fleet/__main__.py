@@ -19,7 +19,7 @@ import time
 import choices
 import plan
 import rounds
-from known import KNOWN
+from known import OF_LAST_RELEASE, OF_THIS_RELEASE
 from mesh import OUT, tries_last_release
 from presets import PRESETS
 
@@ -181,8 +181,10 @@ class Trial:
             self.report(rounds.Verdict(f"control: {what}", None, errors, ()))
         if self.planner:
             self.print_coverage()
-        for known in KNOWN:
-            print(f"# {self.known[known.text]:8} times the known fault: {known.text}")
+        for release, faults in ("the last", OF_LAST_RELEASE), ("this", OF_THIS_RELEASE):
+            print(f"# known faults of {release} release: {len(faults)}")
+            for known in faults:
+                print(f"# {self.known[known.text]:8} times: {known.text}")
         for what, count in sorted(self.totals.items()):
             print(f"# {count:8} {what}")
         print(f"1..{next(self.numbers) - 1}")

@@ -4,7 +4,7 @@
 import collections
 import re
 
-from mesh import EDGE
+from mesh import EDGE, HOME
 
 # A case for which `applies` is true may have errors that begin with the `pattern`.
 Known = collections.namedtuple("Known", "text pattern applies")
@@ -26,7 +26,18 @@ def retest_gets_all_rows(case):
     )
 
 
-KNOWN = [
+def awaits_old_edge(case):
+    """An edge of the last release holds the VIP, and has only distant backends left."""
+    others = [b for b in case.service.present() if b not in case.victims]
+    return (
+        EDGE in case.mesh.old
+        and case.has("announce=layer2|floating fault=tunnel")
+        and {b.node.region == HOME for b in others} == {False}
+    )
+
+
+# No change can fix these. Each applies only to a node that runs the last release.
+OF_LAST_RELEASE = [
     Known(
         "with local=prefer and dial 0, a worker of the last release hands nothing over",
         "step: the service does not work before the fault",
@@ -68,6 +79,13 @@ KNOWN = [
         and any(b.node.name in case.mesh.old for b in case.victims),
     ),
     Known(
+        "an edge of the last release leaves a segment's VIP to an edge of another site",
+        "wrong hop: .*vip_not_held",
+        awaits_old_edge,
+    ),
+]
+OF_THIS_RELEASE = [
+    Known(
         "only a check or a readiness probe notices that a pod loses one-way datagrams",
         "promise 1[57]: ",
         lambda case: case.has("place=kubernetes app=one-way check=default")
@@ -78,6 +96,7 @@ KNOWN = [
 
 
 def find(case, error):
-    return next(
-        (k for k in KNOWN if re.match(k.pattern, error) and k.applies(case)), None
-    )
+    for known in OF_LAST_RELEASE + OF_THIS_RELEASE:
+        if re.match(known.pattern, error) and known.applies(case):
+            return known
+    return None
