@@ -96,6 +96,20 @@ static void note_times(struct verdict_history *h, const struct verdict_counts *c
 		h->prompt_ms = now_ms;
 }
 
+static void note_backlog(struct verdict_backlog *b, const struct verdict_counts *c, uint64_t now_ms)
+{
+	/* After a whole period without a late reply, the older flows will get none. */
+	if (now_ms >= b->period_ms + POLL_MAX_MS)
+		*b = (struct verdict_backlog){.flows = b->has_late_reply ? b->flows : b->added,
+					      .period_ms = now_ms};
+	b->flows += c->asked - c->served;
+	b->added += c->asked - c->served;
+	b->has_late_reply |= c->late > 0;
+	/* A late reply without a waiting flow shows that some flows began before the history. */
+	if (b->flows < 0)
+		b->flows = c->late ? INFINITY : 0;
+}
+
 void verdict_history_add(struct verdict_history *h, const struct verdict_flows *f, uint64_t now_ms)
 {
 	struct verdict_span *s = h->span;
@@ -113,13 +127,15 @@ void verdict_history_add(struct verdict_history *h, const struct verdict_flows *
 		if (h->span_count == VERDICT_SPANS)
 			retire_span(h);
 		memmove(s + 1, s, h->span_count++ * sizeof(*s));
-		*s = (struct verdict_span){.at_ms = now_ms, .counts.seconds = seconds};
+		*s = (struct verdict_span){
+			.at_ms = now_ms, .counts.seconds = seconds, .backlog = h->backlog.flows};
 	}
 	add(&s->counts, &f->counts, 1);
 	s->witnesses += f->witnesses;
 	s->usual += f->is_usual ? f->witnesses : 0;
 	s->yielded = MAX(s->yielded, f->yielded);
 	s->is_yielding |= f->is_yielding;
+	note_backlog(&h->backlog, &f->counts, now_ms);
 	note_times(h, &f->counts, now_ms);
 	if (!f->clients.served)
 		return;
@@ -368,18 +384,19 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 	return s;
 }
 
-/* An application that has stopped taking requests may still end its earlier long polls, but only at the rate at which they came.
- * A slowed one serves as many flows as before, and most of any that it has gained. */
+/* An application that has stopped taking requests may still end its earlier long polls, but only those that were waiting, and only
+ * at the rate at which they came. A slowed one serves as many flows as before, and most of any that it has gained. */
 static bool has_old_polls(const struct verdict_history *h, const struct window *w)
 {
 	const struct verdict_counts *c = &w->counts, *before = &w->before;
-	const struct verdict_span *previous = h->span + w->span_count;
+	const struct verdict_span *previous = h->span + w->span_count, *first = previous - 1;
 	float halfway = (1 + before->late / MAX(before->served, 1)) / 2;
 	float waited = before->asked - (before->served - before->late);
 	float polls = waited / MAX(before->seconds, 1) * w->seconds;
 	float due = fmaxf(served_before(w), RESTORED * c->asked);
 
-	if (!may_have_polls(w) || c->served >= MAX(halfway, RESTORED) * due)
+	if (!may_have_polls(w) || c->late > first->backlog ||
+	    c->served >= MAX(halfway, RESTORED) * due)
 		return false;
 	if (c->served > c->late)
 		return c->late <= polls + 2 * sqrtf(polls);

@@ -47,6 +47,7 @@ struct verdict_history {
 		struct verdict_counts counts;
 		float witnesses, usual; /* flows; each is a part of the one before */
 		float yielded;
+		float backlog; /* when the span began */
 		bool is_yielding;
 	} span[VERDICT_SPANS]; /* newest first; a time without flows has none */
 	size_t span_count;
@@ -61,6 +62,12 @@ struct verdict_history {
 	uint64_t waiting_ms;	      /* the first flow since one was served; 0 = none */
 	uint64_t prompt_ms;	      /* when one was last served promptly */
 	uint64_t longest_wait_ms;
+	struct verdict_backlog {
+		float flows;	    /* that may still get a reply; infinite if unknown */
+		float added;	    /* in this period */
+		uint64_t period_ms; /* when it began */
+		bool has_late_reply;
+	} backlog;
 	uint16_t served_client;		     /* the latest */
 	uint64_t served_ms, other_served_ms; /* when it, and any other client, was last served */
 };

@@ -262,6 +262,20 @@ static void test_slow_replies_are_not_taken_for_earlier_long_polls(void **state)
 	}
 }
 
+static void test_a_slow_primary_that_gets_fewer_clients_is_no_fault(void **state)
+{
+	const struct scene s = {REAL(5, 1), {CLIENTS(2, 1), .bytes = BYTES, .delay_ms = 1700}};
+	unsigned faults = 0;
+
+	(void)state;
+	for (long seed = 0; seed < 100; seed++) {
+		begin(&s, "ns", seed);
+		(void)world_run(5, none, s.other); /* the first delays look like a hang */
+		faults += world_run(55, none, s.other).faults;
+	}
+	assert_int_equal(faults, 0);
+}
+
 static void test_pinned_long_polls_fail_no_backend_whose_clients_have_left(void **state)
 {
 	struct verdict_history h = {.asked_ms = 1};
@@ -300,6 +314,7 @@ int main(void)
 		cmocka_unit_test(test_clients_that_return_amid_junk_fail_no_backend),
 		cmocka_unit_test(test_junk_that_outnumbers_the_clients_keeps_no_primary_out),
 		cmocka_unit_test(test_slow_replies_are_not_taken_for_earlier_long_polls),
+		cmocka_unit_test(test_a_slow_primary_that_gets_fewer_clients_is_no_fault),
 		cmocka_unit_test(test_pinned_long_polls_fail_no_backend_whose_clients_have_left),
 	};
 
