@@ -101,7 +101,8 @@ struct route_backend {
 	struct model_brief backend;
 	enum model_health_state health;
 	bool is_overridden; /* a drain override stands */
-	bool is_gone; /* fails, and not by a check's word: its process or its address is gone */
+	bool is_gone;	/* fails, and not by a check's word: its process or its address is gone */
+	bool is_faulty; /* its traffic shows a fault, whatever its check says */
 	uint8_t share_pct; /* of its weight, while it starts slowly; 0 = all of it */
 	uint8_t yield_pct; /* edge/route/yield.h */
 	uint16_t value_len;

@@ -58,9 +58,11 @@ const char *route_factor_name(enum route_factor f)
 
 static const char *role_text(const struct route_view *view, const struct route_choice *c)
 {
+	const struct route_backend *b = &view->backend[c->backend_idx];
+
 	if (c->why == ROUTE_FARTHER_TIER && memchr(c->cut_pct, 100, sizeof(c->cut_pct)))
 		return "not used";
-	if (c->why == ROUTE_UNHEALTHY && !view->backend[c->backend_idx].backend.is_checked)
+	if (c->why == ROUTE_UNHEALTHY && (b->is_faulty || !b->backend.is_checked))
 		return "ejected";
 	if (c->why == ROUTE_CUT && !route_node_of(view, c)->is_cut)
 		return "this node's tunnel to it loses large packets";

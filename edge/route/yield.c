@@ -13,6 +13,28 @@ static bool is_candidate(const struct route_choice *c)
 	return route_why_is_usable(c->why) && c->why != ROUTE_CUT && !c->is_panic && !c->yield_pct;
 }
 
+/* The part of their flows that the asking backends among these choices pass on, so that the others get what was asked for. */
+static uint8_t tier_pct(const struct route_view *view, const struct route_choice *first,
+			const struct route_choice *end)
+{
+	uint64_t asking = 0, others = 0;
+	uint8_t pct = 100;
+
+	for (const struct route_choice *c = first; c < end; c++) {
+		uint8_t asked_pct = view->backend[c->backend_idx].yield_pct;
+
+		if (c->weight && asked_pct) {
+			asking += c->weight;
+			pct = MIN(pct, asked_pct);
+		} else {
+			others += c->weight;
+		}
+	}
+	if (!route_needs_yield(asking, others, pct))
+		return 0;
+	return (uint8_t)(pct - others * (100u - pct) / asking);
+}
+
 /* Sets yield_pct of the used choices of each tier that yields. False: none does, or no candidate would remain. */
 static bool mark_tiers(const struct route_view *view, struct route_entry *e)
 {
@@ -20,13 +42,14 @@ static bool mark_tiers(const struct route_view *view, struct route_entry *e)
 	bool has_marked = false, has_candidate = false;
 
 	for (struct route_choice *first = e->choice; first < end; first = next) {
-		uint8_t pct = 100;
+		uint8_t pct;
 
-		for (next = first; next < end && next->tier == first->tier; next++)
-			if (next->weight)
-				pct = MIN(pct, view->backend[next->backend_idx].yield_pct);
+		next = first;
+		while (next < end && next->tier == first->tier)
+			next++;
+		pct = tier_pct(view, first, next);
 		for (c = first; c < next; c++) {
-			if (c->weight)
+			if (c->weight && view->backend[c->backend_idx].yield_pct)
 				c->yield_pct = pct;
 			has_marked |= c->weight && pct;
 			has_candidate |= is_candidate(c);

@@ -54,8 +54,8 @@ void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct 
 	if (c->is_faulty || relation.is_unused)
 		return;
 	s->is_serving |= c->serving_ports >> port_idx & 1;
-	s->has_serving_peer |=
-		relation.is_near && !relation.is_standby && (c->serving_ports >> port_idx & 1);
+	s->has_serving_peer |= relation.is_near && !relation.is_standby && !relation.is_light &&
+			       (c->serving_ports >> port_idx & 1);
 	s->has_served |= c->prompt_ports >> port_idx & 1;
 	s->count++;
 	s->share_count += share >= 0;
@@ -269,7 +269,7 @@ uint8_t verdict_yield_pct(float flows_per_s)
 	return (uint8_t)MIN(MAX(pct, YIELD_MIN_PCT), VERDICT_YIELD_MAX_PCT);
 }
 
-/* A tier yields only if all its backends are in doubt. */
+/* A tier does not yield while another of its backends serves enough flows. */
 float verdict_yielded_share(const struct verdict_port *p, uint64_t now_ms)
 {
 	if (!verdict_wants_candidate(p, now_ms) || !p->sibling.count || p->sibling.has_serving_peer)

@@ -157,7 +157,7 @@ policy(
 # ---- Options of backends. service.OPTIONS turns them into arguments.
 
 option("check", "exec", {"tcp": "protocol=tcp", "request": "app!=greeting"})
-option("weight", "300")
+option("weight", "300", {"canary": "near=2|3"})
 option("ports", "yes")
 option("quic-id", "yes")
 option("proxy-protocol", "", {"yes": "place=proxy protocol=tcp"})

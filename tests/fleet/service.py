@@ -58,6 +58,7 @@ OPTIONS = [
     ("default-check=inherited", "old", "--check {check}"),
     ("default-check=declined", "all", "--check none"),
     ("weight=300", "first", "--weight 300"),
+    ("weight=canary", "other", "--weight 1"),
     ("ports=yes", "all", "--ports {vip_port}-{vip_top_port}"),
     ("quic-id=yes", "all", "--quic-id {port:08x}"),
     ("place=proxy", "all", "--proxy {target}:{port}-{top_port}"),

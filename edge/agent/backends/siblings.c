@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "edge/agent/backends/ports.h"
+#include "edge/route/yield.h"
 
 #define DOUBTS_MAX 256	  /* doubted backends of the mesh that get an answer */
 #define COMPARED_MS 3000u /* the answer outlasts the doubt, which is looked for once a second */
@@ -66,10 +67,12 @@ struct verdict_siblings agent_siblings_compare(struct own_backend *o)
 		struct agent_health_brief h = health_of(o->agent, b);
 		bool is_good = model_health_is_good(b->backend.is_checked, h.state);
 		struct model_comparison *c = &h.comparison;
-		struct verdict_relation relation = {.is_near =
-							    !strcmp(n->node.region, w->view.region),
-						    .is_standby = b->backend.intake.is_standby,
-						    .is_unused = !is_good};
+		struct verdict_relation relation = {
+			.is_near = !strcmp(n->node.region, w->view.region),
+			.is_standby = b->backend.intake.is_standby,
+			.is_light = route_needs_yield(o->model.weight, b->backend.weight,
+						      VERDICT_YIELD_MAX_PCT),
+			.is_unused = !is_good};
 
 		if (!is_sibling(o, b) || !n->node.has_forwarder || !route_node_is_up(n))
 			continue;

@@ -256,9 +256,10 @@ static void add_way(struct agent *a, struct world *w, const struct agent_region 
 	b->load = way->load;
 	w->health[w->view.backend_count] =
 		(struct agent_health_brief){.state = way->health, .comparison = way->comparison};
+	b->is_faulty = way->comparison.is_faulty;
 	b->yield_pct = way->comparison.yield_pct;
 	/* A summary lacks the share of a trial, which is the part that the backend does not yield. */
-	b->share_pct = (uint8_t)(way->comparison.is_faulty ? (100 - b->yield_pct) % 100 : 0);
+	b->share_pct = (uint8_t)(b->is_faulty ? (100 - b->yield_pct) % 100 : 0);
 	w->may_have_doubts |= way->comparison.is_doubted;
 	if (w->has_overrides && !model_backend_key(&model, key))
 		b->is_overridden = n->is_drained || agent_backend_is_drained(a, &n->node, key);

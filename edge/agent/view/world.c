@@ -103,6 +103,7 @@ void agent_fill_backend(struct agent *a, struct world *w, size_t backend_idx)
 	w->health[backend_idx] = agent_health_brief_of(&health);
 	b->health = (enum model_health_state)health.state;
 	b->is_gone = own.cause == MODEL_CAUSE_GONE && b->health == MODEL_HEALTH_FAILING;
+	b->is_faulty = health.comparison.is_faulty;
 	b->share_pct = health.share_pct;
 	b->yield_pct = health.comparison.yield_pct;
 	b->load = own.load;

@@ -4,7 +4,7 @@
 # Each case has its own service, and all run at once.
 . tests/net/net.sh
 VIP=198.51.100.1
-declare -A PORT=([exits]=81 [hangs]=82 [standby]=83 [full]=84 [limited]=85 [greeter]=86 [late]=87 [capped]=88)
+declare -A PORT=([exits]=81 [hangs]=82 [standby]=83 [full]=84 [limited]=85 [greeter]=86 [late]=87 [capped]=88 [heavy]=89)
 lab_up
 lab_region fra
 lab_region nyc
@@ -26,7 +26,7 @@ backend() { # SERVICE NODE PORT OPTION...
 }
 for name in "${!PORT[@]}"; do lab_ctl fra-1 service add "$name" --vip $VIP --port "tcp/${PORT[$name]}" >/dev/null; done
 nginx_on nyc-1 8000 'listen 8001; return 200 spare;'
-nginx_on fra-1 8010 'listen 8011; listen 8012; listen 8013; listen 8014; return 200 spare;'
+nginx_on fra-1 8010 'listen 8011; listen 8012; listen 8013; listen 8014; listen 8015; return 200 spare;'
 nginx_on fra-1 8020 'listen 8021; return 200 victim;'
 nginx_on fra-1 8030 'listen 8031; return 200 victim;'
 nginx_on fra-1 8040 'listen 8041; listen 8042; location / { proxy_pass http://127.0.0.1:8030; }'
@@ -60,7 +60,11 @@ backend late fra-1 8070
 backend late fra-1 8013 --standby
 backend capped fra-1 8071 --max-conns 2
 backend capped fra-1 8014 --standby
-soon passing fra-1 18
+# This server reads each request, and closes the connection when its client does.
+lab_app 8080 fra-1 socat -u TCP4-LISTEN:8080,fork,reuseaddr OPEN:/dev/null
+backend heavy fra-1 8080 --weight 1000
+backend heavy fra-1 8015 --weight 1
+soon passing fra-1 20
 
 # Eight clients a second for each port, for three minutes at most. Each prints the port and the last word of the answer.
 lab_app clients c python3 -uc '
@@ -89,7 +93,9 @@ victim_has_served() { [ "$(answers "$1" | grep -c victim)" -ge 10 ]; } # SERVICE
 spare_serves() { is "$(answers "$1" | tail -n 24 | uniq -c | xargs)" '24 spare'; } # SERVICE
 reports() { like "$(lab_ctl fra-1 --json status | jq -r '.problems[]')" "*backend fra-1/$1/*"; } # SERVICE
 
-for name in "${!PORT[@]}"; do ok "control: the first server of $name answers" soon victim_has_served "$name"; done
+for name in "${!PORT[@]}"; do
+	[ "$name" = heavy ] || ok "control: the first server of $name answers" soon victim_has_served "$name"
+done
 lab_app_kill 8020
 lab_app_kill 8030 STOP
 touch "$LAB_DIR/slow"
@@ -108,6 +114,7 @@ ok "a server hangs and its client's places stay taken: its sibling serves" soon 
 ok 'a server stops greeting: its sibling serves' soon spare_serves greeter
 ok 'a primary replies after its clients have left: its standby serves' soon spare_serves late
 ok 'a primary hangs with all its places taken: its standby serves' soon spare_serves capped
+ok 'a server has never replied: its sibling with a thousandth of the weight serves' soon spare_serves heavy
 for name in "${!PORT[@]}"; do ok "status reports the fault of $name" soon reports "$name"; done
 logs_trial() { like "$(lab_ctl fra-1 events --count 1000)" '*on trial after a fault: the application*'; }
 ok 'the events name a trial' soon logs_trial

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "edge/route/route.h"
+#include "edge/route/yield.h"
 #include "edge/verdict/exam.h"
 #include "edge/verdict/health.h"
 
@@ -69,7 +69,7 @@ static void world_route(void)
 	assert_int_equal(route_compute(&world.view, &world.plan), 0);
 }
 
-/* A letter for each backend: n is near, s is a near standby, m is such a standby with a maintenance page,
+/* A letter for each backend: n is near, l is near and has weight 1, s is a near standby, m is such a standby with a maintenance page,
  * f is in the next region and g in the last. Victims are capitals. */
 static void world_begin(const char *layout, bool is_pinned, long seed)
 {
@@ -110,7 +110,7 @@ static void world_begin(const char *layout, bool is_pinned, long seed)
 			.backend = {.service = "app",
 				    .addr = world.service.vip[0],
 				    .port = 53,
-				    .weight = 100,
+				    .weight = kind == 'l' ? 1 : 100,
 				    .intake.is_standby = kind == 's' || a->is_page}};
 	}
 	world_route();
@@ -213,6 +213,9 @@ static struct verdict_siblings hear_siblings(size_t idx)
 		struct verdict_relation relation = {
 			.is_near = !strcmp(world.node[i].node.region, world.node[idx].node.region),
 			.is_standby = world.backend[i].backend.intake.is_standby,
+			.is_light = route_needs_yield(world.backend[idx].backend.weight,
+						      world.backend[i].backend.weight,
+						      VERDICT_YIELD_MAX_PCT),
 			.is_unused = world.app[i].port.is_unused};
 
 		if (i == idx || !(a->told.is_doubted || is_asked))

@@ -520,6 +520,51 @@ static void test_yield_when_a_whole_tier_is_in_doubt_then_the_next_one_gets_flow
 	expect_use(&w, 0, "used; passes on 20 % while in doubt");
 }
 
+static void test_yield_when_a_sibling_is_far_lighter_then_it_gets_the_flows_asked_for(void **state)
+{
+	static const struct {
+		uint16_t weight; /* of the backend that asks; its sibling has 10 */
+		uint8_t share_pct, yield_pct;
+		unsigned want_pct; /* for the sibling */
+	} row[] = {
+		{10, 0, 50, 50}, {30, 0, 50, 25}, {40, 0, 50, 50},   {1000, 0, 50, 50},
+		{1000, 0, 2, 1}, {10, 2, 98, 98}, {1000, 2, 98, 98}, {1000, 1, 99, 99},
+	};
+	struct route_plan *p;
+	struct world w;
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(row) / sizeof(row[0]); i++) {
+		const struct route_entry *e;
+		unsigned sibling = 0;
+
+		build(&w, 0, (const size_t[]){2, 1, 1});
+		w.backend[0].backend.weight = row[i].weight;
+		w.backend[0].share_pct = row[i].share_pct;
+		w.backend[0].yield_pct = row[i].yield_pct;
+		w.backend[1].backend.weight = 10;
+		assert_int_equal(route_compute(&w.view, &p), 0);
+		e = p->entry;
+		for (size_t k = 0; k < e->choice_count; k++)
+			sibling += e->choice[k].backend_idx == 1 ? e->choice[k].weight : 0;
+		assert_int_equal(e->used_count, 2);
+		assert_in_range(1000ull * sibling / e->weight_sum, 10 * row[i].want_pct - 9,
+				10 * row[i].want_pct + 9);
+		route_free(p);
+	}
+}
+
+static void test_use_text_when_ejected_then_does_not_blame_the_check(void **state)
+{
+	struct world w;
+
+	(void)state;
+	build(&w, 0, (const size_t[]){1, 1, 1});
+	expect_use(&w, 1, "its check fails");
+	w.backend[1].is_faulty = true;
+	expect_use(&w, 1, "ejected");
+}
+
 static void test_fallback_when_most_of_the_table_is_cut_off_then_others_serve(void **state)
 {
 	static const struct {
@@ -583,6 +628,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(
 			test_yield_when_a_whole_tier_is_in_doubt_then_the_next_one_gets_flows),
+		cmocka_unit_test(
+			test_yield_when_a_sibling_is_far_lighter_then_it_gets_the_flows_asked_for),
+		cmocka_unit_test(test_use_text_when_ejected_then_does_not_blame_the_check),
 		cmocka_unit_test(test_fallback_when_most_of_the_table_is_cut_off_then_others_serve),
 		cmocka_unit_test(test_fallback_when_a_tunnel_is_narrow_then_only_to_a_better_one),
 		cmocka_unit_test(

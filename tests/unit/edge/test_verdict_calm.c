@@ -169,6 +169,7 @@ static void test_chance_and_yielded_flows_rarely_make_added_flows_look_like_a_lo
 		{"nm", {CLIENTS(6, 8), JUNK}, 10},
 		{"nm", {CLIENTS(3, 8), .bytes = BYTES, .delay_ms = 15000}, 2},
 		{"nf", {CLIENTS(3, 8), .bytes = BYTES, .delay_ms = 15000}, 1},
+		{"nl", {CLIENTS(3, 8), .bytes = BYTES, .delay_ms = 15000}, 2},
 	};
 	const struct stream real = {CLIENTS(6, 8), .bytes = BYTES};
 

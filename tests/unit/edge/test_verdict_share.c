@@ -63,6 +63,9 @@ static void test_clients_leave_a_backend_that_has_no_past(void **state)
 		{{"half are lost", REAL(20, 8), .loss = 0.5}, "NSf"},
 		{{"half of a crowd are lost", REAL(100, CROWD), .loss = 0.5}, "NFg"},
 		{{"lossy from the start", REAL(30, CROWD), .loss = 0.8, .is_fresh = true}, "Nn"},
+		{{"mute from the start", REAL(5, 3), .loss = 1, .is_fresh = true}, "Nl"},
+		{{"mute from the start", REAL(5, 3), .loss = 1, .is_fresh = true}, "NNlf"},
+		{{"half are lost", REAL(20, 8), .loss = 0.5}, "Nl"},
 		{{"half is junk", REAL(12, 8), {STRANGERS(12, 20), JUNK}, .loss = 1}, "NSf"},
 	};
 
