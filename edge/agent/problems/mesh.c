@@ -87,7 +87,7 @@ static void add_backend(const struct mesh_facts *f, size_t idx, enum problem id,
 		problem_add(p, id, &of, "backend %s%s%s is %s but stays in use%s: %s", spec,
 			    of_container, container.name,
 			    fault_is_refusal(h.fault) ? "closed" : "silent",
-			    h.share_pct ? " with a small share" : "", h.why);
+			    h.share_pct ? " for a trial" : "", h.why);
 	else
 		problem_add(p, id, &of, "backend %s%s%s is failing%s%s%s", spec, of_container,
 			    container.name, since(f->unix_ms, h.changed_unix_ms, text),
