@@ -201,5 +201,7 @@ void verdict_port_end_fault_if_over(struct verdict_port *p, uint64_t now_ms);
 void verdict_port_clear(struct verdict_port *p);
 /* The same, because the application may have restarted. If its previous run served no client either, it must pass a trial. */
 void verdict_port_restart(struct verdict_port *p, uint64_t now_ms);
+/* The backend's failed check passes again. A check that is only a handshake shows no more than a restart. */
+void verdict_port_pass_check(struct verdict_port *p, bool is_handshake, uint64_t now_ms);
 
 #endif

@@ -186,6 +186,17 @@ void verdict_port_restart(struct verdict_port *p, uint64_t now_ms)
 	p->restart.is_unproven = true;
 }
 
+void verdict_port_pass_check(struct verdict_port *p, bool is_handshake, uint64_t now_ms)
+{
+	/* A port that fails only some of its clients passes a check by chance. */
+	if (p->proof.share || verdict_group_is_stuck(&p->group))
+		return;
+	if (is_handshake)
+		verdict_port_restart(p, now_ms);
+	else
+		verdict_port_clear(p);
+}
+
 /* Does this finding make or change the fault? Counters of a whole namespace can mislead one examination. */
 static bool is_convincing(const struct verdict_port *p, struct verdict_finding found)
 {

@@ -252,13 +252,11 @@ static void on_check(const struct check_result *r, void *arg)
 {
 	struct own_backend *o = arg;
 
-	if (r->state == MODEL_HEALTH_PASSING && o->checked.state == MODEL_HEALTH_FAILING) {
-		/* A handshake shows only that the application listens again. */
-		if (o->model.check.kind == MODEL_CHECK_TCP)
-			agent_ports_restart(o);
-		else
-			agent_ports_clear(o);
-	}
+	if (r->state == MODEL_HEALTH_PASSING && o->checked.state == MODEL_HEALTH_FAILING)
+		for (size_t i = 0; i < o->port_count; i++)
+			verdict_port_pass_check(&o->port[i].record,
+						o->model.check.kind == MODEL_CHECK_TCP,
+						agent_now_ms(o->agent));
 	if (r->state == MODEL_HEALTH_FAILING && o->is_counting)
 		agent_exam_check_failed(o);
 	o->checked = *r;

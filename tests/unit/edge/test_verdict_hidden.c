@@ -78,6 +78,7 @@ static void test_a_stuck_listener_is_a_fault_until_its_queue_shrinks(void **stat
 	}
 	serve(0);
 	run(listening, 5000, false);
+	verdict_port_pass_check(&port, false, now_ms); /* another listener has answered it */
 	assert_int_equal(port.fault, FAULT_STALLED);
 	verdict_port_note_queues(&port, (struct model_queues){.has_idle = true}, now_ms);
 	run(listening, 2000, false);
@@ -100,6 +101,22 @@ static void test_busy_listeners_are_not_stuck(void **state)
 			serve_and_look(kinds[kind]);
 			assert_int_equal(port.fault, FAULT_NONE);
 		}
+	}
+}
+
+static void test_a_passing_check_ends_a_silence_but_no_partial_loss(void **state)
+{
+	const struct verdict_finding proven = {
+		.fault = FAULT_PARTIAL, .needs_clients = true, .is_shortfall = true};
+
+	(void)state;
+	for (int served = 0; served <= 4; served += 4) {
+		begin(0);
+		port.share = (struct verdict_share){VERDICT_SHARE_FELL, .asked = 20,
+						    .served = (float)served, .expected = 1};
+		verdict_port_convict(&port, proven, now_ms);
+		verdict_port_pass_check(&port, false, now_ms);
+		assert_int_equal(port.fault, served ? FAULT_PARTIAL : FAULT_NONE);
 	}
 }
 
@@ -212,6 +229,7 @@ int main(void)
 		cmocka_unit_test(
 			test_an_application_that_has_served_or_had_no_client_returns_at_once),
 		cmocka_unit_test(test_a_stuck_listener_is_a_fault_until_its_queue_shrinks),
+		cmocka_unit_test(test_a_passing_check_ends_a_silence_but_no_partial_loss),
 		cmocka_unit_test(test_busy_listeners_are_not_stuck),
 		cmocka_unit_test(test_clients_that_keep_their_sockets_show_a_mute_application),
 		cmocka_unit_test(test_sessions_that_expect_no_reply_are_no_fault),
