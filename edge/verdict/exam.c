@@ -198,6 +198,15 @@ static bool is_diverted(const struct verdict_port *p, const struct verdict_exam 
 	return is_forwarded(p, x) && now_ms < p->past.unreachable_ms + UNREACHABLE_MS;
 }
 
+bool verdict_note_unreachable(struct verdict_port *p, uint64_t now_ms)
+{
+	bool is_first = !verdict_may_be_diverted(p, now_ms);
+
+	p->past.unreachable_ms = now_ms;
+	return is_first && p->l4_proto == IPPROTO_UDP && p->past.visibility == VERDICT_VISIBLE &&
+	       !p->fault && !p->silence.findings;
+}
+
 bool verdict_may_be_diverted(const struct verdict_port *p, uint64_t now_ms)
 {
 	/* An ejected port has no clients that could renew the error. */

@@ -491,6 +491,16 @@ void agent_exam_idle(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 		verdict_port_convict(r, found, now_ms);
 }
 
+void agent_exam_unreachable(struct own_backend *o, struct own_port *p)
+{
+	uint64_t now_ms = agent_now_ms(o->agent);
+
+	if (!verdict_note_unreachable(&p->record, now_ms))
+		return;
+	exam_stop(o, p, false); /* its probes have not looked for a NAT rule */
+	exam_begin(o, p, now_ms);
+}
+
 /* Records a refusal of a node port. One pod's exit must not move the flows of the node's other pods. */
 static bool do_all_pods_refuse(struct own_port *p, uint64_t now_ms)
 {

@@ -69,6 +69,8 @@ void agent_exam_tick(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 void agent_exam_check_failed(struct own_backend *o);
 /* Finds a socket that has closed while the port had no client. */
 void agent_exam_idle(struct own_backend *o, struct own_port *p, uint64_t now_ms);
+/* The kernel has reported an unreachable host for a request to this port. */
+void agent_exam_unreachable(struct own_backend *o, struct own_port *p);
 void agent_exam_refusal(struct own_backend *o, struct own_port *p, const struct ip_addr *client);
 
 #endif

@@ -148,7 +148,7 @@ void agent_traffic_signal(const struct dp_signal *s, void *arg)
 	if (o->is_counting)
 		(void)observe(o, agent_now_ms(a)); /* earlier answers must not clear the fault */
 	if (s->kind == DP_SIGNAL_HOST)
-		p->record.past.unreachable_ms = agent_now_ms(a);
+		agent_exam_unreachable(o, p);
 	verdict_port_note_refusal(&p->record, &client);
 	agent_own_wake(o);
 	agent_exam_refusal(o, p, &client);

@@ -94,6 +94,12 @@ static void begin(unsigned traits)
 		serve(traits);
 }
 
+static inline void begin_exam(void)
+{
+	verdict_port_exam_begin(&port, now_ms);
+	exam_end_ms = now_ms + VERDICT_ROUND_MS;
+}
+
 static inline void add_busy_sibling(void)
 {
 	port.sibling.count = port.sibling.share_count = 1;
@@ -126,8 +132,8 @@ static void step(const struct scene *s, bool has_request)
 	t.tally[DP_TALLY_MISSED] = (int16_t) !!(s->traits & MISSES);
 	t.was_full = t.has_turned_away;
 	t.has_turned_away &= !(s->traits & HANDS_OVER);
-	if (has_request && (s->traits & NO_WAY))
-		port.past.unreachable_ms = now_ms;
+	if (has_request && (s->traits & NO_WAY) && verdict_note_unreachable(&port, now_ms))
+		begin_exam();
 	if (has_request && (s->traits & REPEATS))
 		t.sign[DP_SIGN_ACCEPTED]++;
 	t.sign[DP_SIGN_REPLY] = !!(s->traits & (CHATTER | MISSES));
@@ -149,10 +155,8 @@ static void step(const struct scene *s, bool has_request)
 		verdict_port_exam_end(&port, verdict_examine(&port, &exam, now_ms), now_ms);
 		exam_end_ms = 0;
 	}
-	if (!exam_end_ms && verdict_port_wants_exam(&port, now_ms)) {
-		verdict_port_exam_begin(&port, now_ms);
-		exam_end_ms = now_ms + VERDICT_ROUND_MS;
-	}
+	if (!exam_end_ms && verdict_port_wants_exam(&port, now_ms))
+		begin_exam();
 }
 
 #endif

@@ -219,11 +219,30 @@ static void test_a_round_of_long_polls_does_not_hide_that_a_container_loses_repl
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).stop, FAULT_REPLY_LOST);
 }
 
+static void test_one_unreachable_host_convicts_a_nat_rule_at_any_moment(void **state)
+{
+	const struct scene working = {.traits = UDP, .exam = {ARRIVES}},
+			   reported = {.traits = UDP | ANSWERS_PROBES | NO_WAY, .exam = {ARRIVES}},
+			   stale = {.traits = UDP | ANSWERS_PROBES, .exam = {ARRIVES}};
+
+	(void)state;
+	for (unsigned working_ms = 2000; working_ms < 6000; working_ms += STEP_MS) {
+		begin(UDP | FRESH);
+		port.past.visibility = VERDICT_VISIBLE;
+		run(&working, working_ms, true);
+		assert_int_equal(port.fault, FAULT_NONE);
+		step(&reported, true);
+		run(&stale, 3 * VERDICT_ROUND_MS, true);
+		assert_int_equal(port.fault, FAULT_SILENT);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(
 			test_a_round_of_long_polls_does_not_hide_that_a_container_loses_replies),
+		cmocka_unit_test(test_one_unreachable_host_convicts_a_nat_rule_at_any_moment),
 		cmocka_unit_test(test_a_pod_that_the_host_cannot_reach_is_not_closed),
 		cmocka_unit_test(test_an_application_that_crashes_again_without_serving_stays_out),
 		cmocka_unit_test(
