@@ -222,6 +222,23 @@ static void test_a_full_sibling_may_hand_over_only_long_polls(void **state)
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
 }
 
+static void test_an_older_sibling_with_a_limit_may_hand_over_only_long_polls(void **state)
+{
+	const struct model_comparison older = {.serving_ports = 1};
+
+	(void)state;
+	for (int has_limit = 0; has_limit <= 1; has_limit++) {
+		begin_shortfall(0);
+		verdict_hear_sibling(&port, 0, &older,
+				     (struct verdict_relation){.has_limit = has_limit});
+		port.round.sign[DP_SIGN_PROBE_ANSWERED] = port.round.sign[DP_SIGN_ACCEPTED] = 1;
+		port.share.since_ms = port.past.requested_ms = now_ms;
+		assert_int_equal(
+			verdict_examine(&port, &(struct verdict_exam){ARRIVES}, now_ms).fault,
+			has_limit ? FAULT_NONE : FAULT_PARTIAL);
+	}
+}
+
 static void test_the_first_admitted_client_is_not_blamed_for_dropped_strangers(void **state)
 {
 	const struct scene dropped = {.traits = STRANGER | ANSWERS_PROBES, .exam = {ARRIVES}};
@@ -656,6 +673,7 @@ int main(void)
 		cmocka_unit_test(
 			test_a_busy_heir_that_serves_fewer_flows_than_before_is_not_overloaded),
 		cmocka_unit_test(test_a_full_sibling_may_hand_over_only_long_polls),
+		cmocka_unit_test(test_an_older_sibling_with_a_limit_may_hand_over_only_long_polls),
 		cmocka_unit_test(test_the_first_long_polls_of_a_candidate_are_no_fault),
 		cmocka_unit_test(test_the_rate_limit_of_icmp_errors_does_not_acquit_a_nat_rule),
 		cmocka_unit_test(test_a_partial_shortfall_does_not_hide_where_replies_stop),
