@@ -219,7 +219,8 @@ class Oracle:
         has_peer = all(b.node.region in peers for b in self.broken)
         if EDGE in mesh.old and not (has_peer and self.has("local=default")):
             flows = OLD_RETEST_S * sum(stream.per_s for stream in streams)
-        elif not has_peer:
+        # The last release reads no share of a retest from another region's summary.
+        elif not has_peer or self.has("gossip=summaries"):
             far = {n.region for n in mesh.nodes if n.name in mesh.old} - {HOME}
             flows += OLD_RETEST_S * sum(s.per_s for s in streams if s.region in far)
         return flows * len(self.broken) + binomial_limit(len(self.late), RETEST_SHARE)
