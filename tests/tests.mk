@@ -341,6 +341,7 @@ $(OUT)/tests/unit/agent/test_agent_health: TEST_LIBS = -Wl,--wrap=signals_pulse,
 $(OUT)/tests/unit/agent/test_agent_endpoints: TEST_LIBS = -Wl,--wrap=udp_source_towards
 $(OUT)/tests/unit/agent/test_agent_traffic: TEST_LIBS = -Wl,--wrap=stats_reasons,--wrap=stats_backend,--wrap=stats_svc
 $(OUT)/tests/unit/agent/test_agent_poison: TEST_LIBS = -Wl,--wrap=route_compute_from
+$(OUT)/tests/unit/agent/test_agent_tiers: TEST_LIBS = -Wl,--wrap=agent_log
 $(addprefix $(OUT)/tests/unit/agent/test_agent_,changes history): TEST_LIBS = -Wl,--wrap=agent_unix_ms,--wrap=agent_log
 $(OUT)/tests/unit/store/test_store_disk: TEST_LIBS = -Wl,--wrap=read
 $(OUT)/tests/unit/cmd/test_watchdog: TEST_LIBS = -Wl,--wrap=pthread_cond_timedwait

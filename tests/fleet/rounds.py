@@ -62,7 +62,11 @@ def evidence(case):
     for backend in list(case.service.backends.values())[:8]:
         fault = case.victims.get(backend)
         yield f"backend {backend.spec} ({backend.role}) {fault.name if fault else ''}"
-    yield from describe(case.lab.observer.since(case.began), case.concerns, case.began)
+    yield from describe(
+        case.lab.observer.since(case.began),
+        lambda problem: case.concerns(problem) or problem["id"] == "node_degraded",
+        case.began,
+    )
     if os.environ.get("STORY"):
         yield from examinations(case)
 

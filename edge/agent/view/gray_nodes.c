@@ -48,6 +48,17 @@ void agent_gray(const struct agent *a, struct world *w)
 	free(is_gray);
 }
 
+void agent_gray_log(const struct world *before, const struct world *w)
+{
+	for (const struct route_node *n = w->node; n < w->node + w->view.node_count; n++) {
+		const struct route_node *was = agent_world_node(before, &n->id);
+
+		if (n->share_pct != (was ? was->share_pct : 0))
+			agent_log("info", "gray", "node=%s share_pct=%d", n->node.name,
+				  n->share_pct ?: 100);
+	}
+}
+
 void agent_gray_tick(struct agent *a, uint64_t now_ms)
 {
 	struct world *w = a->world;
@@ -61,15 +72,8 @@ void agent_gray_tick(struct agent *a, uint64_t now_ms)
 	if (!is_gray)
 		return;
 	gray = find(a, w, is_gray);
-	for (size_t i = 0; i < w->view.node_count; i++) {
-		bool is_now = gray && is_gray[i];
-
-		if (is_now == (w->node[i].share_pct != 0))
-			continue;
-		has_changed = true;
-		agent_log("info", "gray", "node=%s share_pct=%d", w->node[i].node.name,
-			  is_now ? GRAY_PCT : 100);
-	}
+	for (size_t i = 0; i < w->view.node_count; i++)
+		has_changed |= (gray && is_gray[i]) != (w->node[i].share_pct != 0);
 	free(is_gray);
 	if (!has_changed)
 		return;

@@ -312,6 +312,8 @@ void agent_region_order_tick(struct agent *a, uint64_t now_ms);
 
 /* ---- gray_nodes.c: the weight of nodes that half work, into the world; a tick that looks whether it has changed. */
 void agent_gray(const struct agent *a, struct world *w);
+/* Logs the nodes that became degraded or recovered. `before` may be NULL. */
+void agent_gray_log(const struct world *before, const struct world *w);
 void agent_gray_tick(struct agent *a, uint64_t now_ms);
 
 /* ---- own_address.c */

@@ -273,6 +273,7 @@ int agent_world_renew(struct agent *a)
 	err = agent_world_build(a, &w);
 	if (err)
 		return err;
+	agent_gray_log(a->world, w);
 	agent_world_free(a->world);
 	a->world = w;
 	a->known = &w->view;

@@ -62,6 +62,17 @@ static void test_tiers_when_distance_changes_then_the_tick_sees_it(void **state)
 	node_stop(*state);
 }
 
+static unsigned gray_lines;
+
+void wrap_log(const char *level, const char *event, const char *fmt,
+	      ...) __asm__("__wrap_agent_log");
+void wrap_log(const char *level, const char *event, const char *fmt, ...)
+{
+	(void)level;
+	(void)fmt;
+	gray_lines += !strcmp(event, "gray");
+}
+
 /* This node says that it stands still for so much of the time. */
 static void say_stall(uint8_t pct)
 {
@@ -117,6 +128,23 @@ static void test_gray_when_a_node_half_works_then_a_quarter_of_its_weight(void *
 	node_stop(*state);
 }
 
+static void test_gray_when_another_change_comes_before_the_tick_then_logged_once(void **state)
+{
+	node_ready(*state);
+	add_member(50, "r1");
+	add_member(51, "r1");
+	gray_lines = 0;
+	say_stall(50);
+	agent_invalidate(current->agent, AGENT_WORLD, AGENT_SOON);
+	agent_compute(current->agent);
+	assert_int_equal(share_after_tick(), 25);
+	assert_int_equal(gray_lines, 1);
+	say_stall(0);
+	assert_int_equal(share_after_tick(), 0);
+	assert_int_equal(gray_lines, 2);
+	node_stop(*state);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -125,6 +153,7 @@ int main(void)
 		CASE(test_tiers_when_regions_are_known_then_configured_near_named),
 		CASE(test_tiers_when_distance_changes_then_the_tick_sees_it),
 		CASE(test_gray_when_a_node_half_works_then_a_quarter_of_its_weight),
+		CASE(test_gray_when_another_change_comes_before_the_tick_then_logged_once),
 	};
 
 	return cmocka_run_group_tests_name("agent_tiers", tests, setup_net, NULL);
