@@ -186,6 +186,18 @@ void verdict_note_send_errors(struct verdict_port *p, int64_t count, uint64_t si
 	}
 }
 
+void verdict_note_guest_datagrams(struct verdict_port *p, uint64_t received, uint64_t sent,
+				  uint64_t since_ms, uint64_t now_ms)
+{
+	bool is_unanswered = p->past.requested_ms > since_ms && p->past.answered_ms < since_ms;
+
+	/* A container that sends more than it receives has other traffic than replies. */
+	if (is_unanswered && sent && sent <= received && received <= 2 * sent) {
+		p->past.stop = FAULT_REPLY_LOST;
+		p->past.stop_ms = now_ms;
+	}
+}
+
 /* Only "time exceeded" answers an arrival probe: a NAT rule takes the requests past the socket. */
 static bool is_forwarded(const struct verdict_port *p, const struct verdict_exam *x)
 {

@@ -43,6 +43,9 @@ struct verdict_finding verdict_examine(const struct verdict_port *p, const struc
  * the previous examination began at `since_ms`. They can only name the hop of a later finding. */
 void verdict_note_send_errors(struct verdict_port *p, int64_t count, uint64_t since_ms,
 			      uint64_t now_ms);
+/* The same for a container, with the datagrams that it has received and has tried to send since `since_ms`. */
+void verdict_note_guest_datagrams(struct verdict_port *p, uint64_t received, uint64_t sent,
+				  uint64_t since_ms, uint64_t now_ms);
 /* The port has just refused this client. Of the facts, only those of the first group are needed. */
 struct verdict_finding verdict_refusal(const struct verdict_port *p, const struct verdict_exam *x,
 				       const struct ip_addr *client);

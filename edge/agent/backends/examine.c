@@ -256,6 +256,35 @@ static bool has_passed(const struct own_port *p)
 	       (p->exam->has_arrived && !is_answer_due(p));
 }
 
+/* The replies of another port say nothing about this one. */
+static bool does_other_port_reply(const struct own_backend *o, const struct own_port *p,
+				  uint64_t now_ms)
+{
+	for (const struct own_port *other = o->port; other < o->port + o->port_count; other++)
+		if (other != p && other->record.l4_proto == IPPROTO_UDP &&
+		    verdict_port_is_serving(&other->record, now_ms))
+			return true;
+	return false;
+}
+
+/* Rare requests can all come between examinations, so the counters of that time name the hop too. */
+static void note_counters(const struct own_backend *o, struct own_port *p, const struct listener *l,
+			  uint64_t now_ms)
+{
+	const struct port_counters was = p->counters;
+	uint64_t errors = l->send_errors - was.send_errors;
+
+	if (p->record.l4_proto != IPPROTO_UDP)
+		return;
+	p->counters = (struct port_counters){now_ms, l->udp_received, l->udp_sent, l->send_errors};
+	if (!o->way.ifindex)
+		verdict_note_send_errors(&p->record, (int64_t)errors, was.at_ms, now_ms);
+	else if (!p->is_checked && !does_other_port_reply(o, p, now_ms))
+		verdict_note_guest_datagrams(&p->record, l->udp_received - was.udp_received,
+					     l->udp_sent - was.udp_sent + errors, was.at_ms,
+					     now_ms);
+}
+
 static void exam_begin(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 {
 	uint32_t sport = p->exam_sport ? p->exam_sport + 2u : 2 * randombytes_random();
@@ -274,12 +303,8 @@ static void exam_begin(struct own_backend *o, struct own_port *p, uint64_t now_m
 				.silence_ms = r->silence.since_ms,
 				.seq = randombytes_random()};
 	x->socket = inspect(o, p, &x->before);
-	if (r->l4_proto == IPPROTO_UDP && !o->way.ifindex && x->socket == VERDICT_SOCKET_FOUND) {
-		verdict_note_send_errors(r, (int64_t)(x->before.send_errors - p->send_errors),
-					 p->send_errors_ms, now_ms);
-		p->send_errors = x->before.send_errors;
-		p->send_errors_ms = now_ms;
-	}
+	if (x->socket == VERDICT_SOCKET_FOUND)
+		note_counters(o, p, &x->before, now_ms);
 	verdict_port_exam_begin(r, now_ms);
 	/* If only strangers go unserved, their address tells an allow list from a mute application. */
 	if (r->l4_proto == IPPROTO_UDP && !r->share.is_witnessed &&
@@ -363,11 +388,8 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	facts.flood_drops = l.flood_drops - before->flood_drops;
 	facts.rp_drops = l.rp_drops - before->rp_drops;
 	facts.send_errors = (uint64_t)MAX(0, (int64_t)(l.send_errors - before->send_errors));
-	/* The replies of another port say nothing about this one. */
-	for (const struct own_port *other = o->port; other < o->port + o->port_count; other++)
-		if (other != p && other->record.l4_proto == IPPROTO_UDP &&
-		    verdict_port_is_serving(&other->record, now_ms))
-			facts.udp_sent = 0;
+	if (does_other_port_reply(o, p, now_ms))
+		facts.udp_sent = 0;
 	found = verdict_examine(r, &facts, now_ms);
 	/* The relay's socket is also open and empty while the relay retests a dead target. */
 	found.has_received &= !p->is_target_untried;
@@ -484,6 +506,8 @@ void agent_exam_idle(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	    verdict_port_is_serving(r, now_ms))
 		return;
 	facts.socket = inspect(o, p, &l);
+	if (facts.socket == VERDICT_SOCKET_FOUND && o->way.ifindex)
+		note_counters(o, p, &l, now_ms);
 	found = verdict_refusal(r, &facts, &(struct ip_addr){0});
 	p->was_closed = found.is_certain && r->past.visibility == VERDICT_VISIBLE;
 	/* An application that only restarts is back by the second look. */

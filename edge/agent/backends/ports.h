@@ -24,8 +24,10 @@ struct own_port {
 	uint64_t next_refusal_ms; /* refusals are ignored until then */
 	uint64_t refusing_ms;	  /* of a node port: its first refusal since its last answer */
 	uint16_t exam_sport;	  /* of the latest examination */
-	uint64_t send_errors;	  /* the host's counter at the start of an examination */
-	uint64_t send_errors_ms;  /* when that was; 0 = never */
+	struct port_counters {	  /* of its namespace, at the latest look between examinations */
+		uint64_t at_ms;	  /* 0 = never */
+		uint64_t udp_received, udp_sent, send_errors;
+	} counters;
 	struct port_exam {
 		uint64_t began_ms, end_ms;
 		uint64_t silence_ms; /* the start of the silence that it is about */

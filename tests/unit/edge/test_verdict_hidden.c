@@ -219,6 +219,36 @@ static void test_a_round_of_long_polls_does_not_hide_that_a_container_loses_repl
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).stop, FAULT_REPLY_LOST);
 }
 
+static void test_a_containers_replies_between_examinations_name_the_hop(void **state)
+{
+	static const struct {
+		const char *name;
+		uint64_t received, sent, ago_ms;
+		enum fault want;
+	} rows[] = {
+		{"a lost reply and a long poll", 2, 1, 1000, FAULT_REPLY_LOST},
+		{"no reply", 2, 0, 1000, FAULT_MUTE},
+		{"too few replies", 9, 1, 1000, FAULT_MUTE},
+		{"other traffic", 2, 9, 1000, FAULT_MUTE},
+		{"replies from before the silence", 2, 1, 9000, FAULT_MUTE},
+	};
+	const struct scene silent = {.traits = UDP | NO_PROBES | STRANGER,
+				     .exam = {FOUND, .is_guest = true, .udp_received = 3}};
+	const struct verdict_exam idle = {FOUND, .is_guest = true};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		begin(UDP);
+		run(&silent, 5000, true);
+		add_busy_sibling();
+		verdict_note_guest_datagrams(&port, rows[i].received, rows[i].sent,
+					     now_ms - rows[i].ago_ms, now_ms);
+		verdict_port_exam_begin(&port, now_ms);
+		if (verdict_examine(&port, &idle, now_ms).fault != rows[i].want)
+			fail_msg("%s", rows[i].name);
+	}
+}
+
 static void test_one_unreachable_host_convicts_a_nat_rule_at_any_moment(void **state)
 {
 	const struct scene working = {.traits = UDP, .exam = {ARRIVES}},
@@ -242,6 +272,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(
 			test_a_round_of_long_polls_does_not_hide_that_a_container_loses_replies),
+		cmocka_unit_test(test_a_containers_replies_between_examinations_name_the_hop),
 		cmocka_unit_test(test_one_unreachable_host_convicts_a_nat_rule_at_any_moment),
 		cmocka_unit_test(test_a_pod_that_the_host_cannot_reach_is_not_closed),
 		cmocka_unit_test(test_an_application_that_crashes_again_without_serving_stays_out),
