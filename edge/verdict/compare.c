@@ -19,10 +19,12 @@
 #define FAULT_PERIOD_MIN_MS 15000u
 #define FAULT_PERIOD_MAX_MS 120000u
 #define BETTER_MS 15000u /* outlasts the dip that a run of junk makes in a sibling's share */
+#define LEAD_MS 3000u	 /* a candidate has then got more flows than its first lucky ones */
 #define SIBLING_MARGIN 1.15f
 #define SIBLING_SHARE_MIN 0.5f	 /* siblings that serve less get junk, and prove only a silence */
 #define SIBLING_SHARE_CLEAN 0.9f /* of the expected share; siblings that serve less may get junk */
 #define STANDBY_BELOW 0.6f	 /* of the expected share; more beats a maintenance page */
+#define MODERATE_ABOVE 0.4f	 /* of the expected share */
 #define SHARE_WITH_JUNK 0.8f
 #define SHARE_TYPICAL 0.9f    /* stands for the past of a port that has none */
 #define LEGACY_TYPICAL 0.75f  /* of a failed sibling's share; long polls make short samples vary */
@@ -232,6 +234,8 @@ void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 		p->proof.is_tentative = false;
 		p->proof.waiting = 0;
 	}
+	if (!verdict_share_evidence(&p->share, sibling_share(p)))
+		c->level_ms = now_ms;
 	if (!p->share.shortfall)
 		return;
 	if (!p->sibling.is_serving && p->sibling.count)
@@ -328,9 +332,21 @@ static bool counts_standby(const struct verdict_port *p)
 /* The share that a working backend would serve of the port's flows, if none is junk. */
 static float typical_share(const struct verdict_port *p)
 {
-	if (p->share.has_fallen && !p->share.has_more_flows)
-		return p->share.expected;
-	return p->sibling.legacy ? LEGACY_TYPICAL * p->sibling.legacy : SHARE_TYPICAL;
+	const struct verdict_share *s = &p->share;
+	float own = s->has_fallen && !s->has_more_flows ? s->expected : SHARE_TYPICAL;
+
+	/* A brief past may have had fewer long polls than the clients of a failed sibling send. */
+	return p->sibling.legacy ? MIN(own, LEGACY_TYPICAL * p->sibling.legacy) : own;
+}
+
+/* Added long polls lower the share moderately, and a candidate's first flows may all be short requests. */
+static bool may_have_lucky_sibling(const struct verdict_port *p)
+{
+	const struct verdict_share *s = &p->share;
+
+	return s->may_have_polls && !s->is_witnessed &&
+	       s->served > MODERATE_ABOVE * s->expected * s->asked &&
+	       p->history->asked_ms < p->comparison.level_ms + LEAD_MS;
 }
 
 bool verdict_is_below_siblings(const struct verdict_port *p)
@@ -353,6 +369,8 @@ bool verdict_is_below_siblings(const struct verdict_port *p)
 		return evidence > 0;
 	if (s->has_fallen && s->served && s->evidence < EVIDENCE_OF_PARTIAL &&
 	    (p->sibling.share_count < 2 || p->sibling.has_standby))
+		return false;
+	if (may_have_lucky_sibling(p))
 		return false;
 	/* Pinned junk reaches no sibling, so it must have gone on while the siblings served. */
 	if (p->is_pinned && !s->is_witnessed && p->history->asked_ms <= p->comparison.idle_ms)

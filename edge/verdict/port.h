@@ -119,6 +119,7 @@ struct verdict_port {
 		uint64_t began_ms, end_ms, next_ms;
 		uint64_t shortfall_ms; /* when there last was one */
 		uint64_t idle_ms;      /* when last no sibling was serving */
+		uint64_t level_ms;     /* when the siblings last had no better share */
 		uint64_t alike_ms; /* when all siblings last did no better than the faulty port */
 		uint64_t better_until_ms; /* a sibling counts as better until then */
 		bool is_yielding;	  /* it has asked for a candidate */

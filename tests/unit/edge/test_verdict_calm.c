@@ -83,6 +83,26 @@ static void test_a_maintenance_page_does_not_replace_a_primary_that_serves_its_c
 			play_calm(&scenes[i / 2], i % 2 ? "nm" : "nnm", seed);
 }
 
+/* The first flows of an idle candidate may all be short requests. */
+static void test_a_lucky_candidate_rarely_turns_added_long_polls_into_a_loss(void **state)
+{
+	static const char *const layouts[] = {"nlf", "nf"};
+	const struct stream real = {CLIENTS(20, 1), .bytes = BYTES},
+			    polls = {CLIENTS(10, 1), .bytes = BYTES, .delay_ms = 15000},
+			    fewer = {CLIENTS(11, 1), .bytes = BYTES},
+			    added = {STRANGERS(20, 150), .bytes = BYTES, .delay_ms = 15000};
+	const long runs = 100;
+	long faulty = 0;
+
+	(void)state;
+	for (long i = 0; i < runs; i++) {
+		world_begin(layouts[i % 2], false, i / 2);
+		(void)world_run(12, real, polls);
+		faulty += world_run(20, fewer, added).faults != 0;
+	}
+	assert_in_range(faulty, 0, runs / 20);
+}
+
 static void test_a_primary_whose_replies_take_3_s_keeps_its_clients(void **state)
 {
 	const struct scene s = {REAL(10, 8), {CLIENTS(10, 8), .bytes = BYTES, .delay_ms = 3000}};
@@ -300,6 +320,7 @@ int main(void)
 		cmocka_unit_test(test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly),
 		cmocka_unit_test(
 			test_a_maintenance_page_does_not_replace_a_primary_that_serves_its_clients),
+		cmocka_unit_test(test_a_lucky_candidate_rarely_turns_added_long_polls_into_a_loss),
 		cmocka_unit_test(test_a_primary_whose_replies_take_3_s_keeps_its_clients),
 		cmocka_unit_test(test_earlier_long_polls_do_not_witness_the_junk_that_follows),
 		cmocka_unit_test(

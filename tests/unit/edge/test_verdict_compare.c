@@ -20,6 +20,28 @@ static void test_the_flows_of_a_failed_sibling_do_not_count_as_added_junk(void *
 	assert_true(verdict_falls_short(&port));
 }
 
+static void test_a_brief_past_without_long_polls_does_not_shield_a_silent_heir(void **state)
+{
+	(void)state;
+	begin(UDP);
+	port.is_pinned = true;
+	history.asked_ms = now_ms;
+	port.share = (struct verdict_share){.shortfall = VERDICT_SHARE_FELL,
+					    .asked = 106,
+					    .expected = 0.79f,
+					    .evidence = 100,
+					    .has_fallen = true,
+					    .is_lasting = true,
+					    .is_loss = true};
+	port.sibling = (struct verdict_sibling){.is_serving = true, .count = 1, .share_count = 1};
+	port.sibling.share_sum = port.sibling.share_max = port.sibling.peer_share_max = 0.64f;
+	/* The flows may be junk of pinned strangers, of which the sibling gets a part. */
+	assert_false(verdict_is_below_siblings(&port));
+	port.sibling.has_failed = true;
+	port.sibling.legacy = 0.64f;
+	assert_true(verdict_is_below_siblings(&port));
+}
+
 static void test_one_burst_of_clients_does_not_set_the_expected_rate(void **state)
 {
 	(void)state;
@@ -144,6 +166,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_the_flows_of_a_failed_sibling_do_not_count_as_added_junk),
+		cmocka_unit_test(
+			test_a_brief_past_without_long_polls_does_not_shield_a_silent_heir),
 		cmocka_unit_test(test_one_burst_of_clients_does_not_set_the_expected_rate),
 		cmocka_unit_test(
 			test_a_comparison_is_not_prolonged_for_flows_that_reach_no_candidate),
