@@ -254,6 +254,9 @@ class Case:
     def recover(self):
         self.damage.close()
         self.repaired = time.monotonic()
+        for backend, fault in self.victims.items():
+            if 0 < fault.ends_after_s < self.repaired - self.calm_until:
+                backend.ending.append([self.began, self.repaired])
         for stream in self.streams:
             stream.is_paused = False
         if not wait_until(lambda: not self._unrecovered(), pause_s=1):

@@ -58,6 +58,7 @@ class Fault:
     extra_s: float = 0  # It lasts this much longer, because its effect builds up.
     ends: bool = False  # It may end the victim's connections.
     ends_with: str = ""  # Likewise, but only in these cases.
+    ends_after_s: float = 0  # Likewise, if a busy lab repairs it later than this.
     is_certain: bool = False  # No client is needed to find out whether it has ended.
     hits_all: bool = False  # No other backend can help.
     is_change: bool = False  # An operator moves new flows.
@@ -262,13 +263,15 @@ KNOWN_NEIGHBOUR = shell(
     "ip neigh del {addr} dev br0",
 )
 # Linux ends a connection after 8 s in which its device drops all segments and the peer
-# is silent. Only a distant client pauses so long between its retransmissions.
+# is silent. A distant client soon pauses so long between its retransmissions. A near
+# client begins such a pause after 12 s.
+ENDS_LATE = dict(ends_with="announce=bgp", ends_after_s=12 + 8)
 for name, *damage, needs in [
     ("drop", nft(APP, "egress device eth0", f"{REPLY} drop", "netdev"), ""),
     ("tc", tc(APP, "eth0", "egress", "sport {port}"), CONTAINED),
     ("full-queue", KNOWN_NEIGHBOUR, full_queue(APP, "eth0"), CONTAINED),
 ]:
-    fault(f"egress-{name}", "way_back", *damage, needs=needs, ends_with="announce=bgp")
+    fault(f"egress-{name}", "way_back", *damage, needs=needs, **ENDS_LATE)
 fault(
     "output-changes-port",
     "way_back",
