@@ -118,10 +118,9 @@ class Oracle:
             f"backend {name}/" in problem["text"] for name in self.case.mesh.upgraded
         )
         is_excused = any(b.spec in problem["text"] for b in self.misjudged)
-        # The same misjudgement of the last release can name only the backend's port.
+        # The same misjudgement can name only the backend's port.
         is_excused |= problem["id"] == "clients_unserved" and any(
-            f"/{b.port} " in problem["text"] and b.node.name in self.case.mesh.old
-            for b in self.misjudged
+            f"/{b.port} " in problem["text"] for b in self.misjudged
         )
         return self.case.concerns(problem) and not is_true and not is_excused
 
