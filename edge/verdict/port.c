@@ -252,6 +252,22 @@ static bool are_quiet_flows_waiting(const struct verdict_port *p)
 	return p->past.greets || !p->past.replied_ms || p->past.requested_ms > p->past.acked_ms;
 }
 
+/* Returns how a change in the number of quiet flows changes the asked ones. The backend's first packet counts its flow as asked,
+ * so a flow that has just counted as a quiet one is taken back. */
+static int count_quiet_flows(struct verdict_port *p, int change, uint64_t now_ms)
+{
+	struct verdict_quiet *q = &p->quiet;
+
+	if (now_ms > q->counted_ms + SUSPECT_MS)
+		q->flows = 0;
+	if (!are_quiet_flows_waiting(p))
+		change = MAX(MIN(change, 0), -q->flows);
+	if (change > 0)
+		q->counted_ms = now_ms;
+	q->flows = MAX(q->flows + change, 0);
+	return change;
+}
+
 static void note_failures(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
 {
 	int failed = t->tally[DP_TALLY_FAILED];
@@ -307,8 +323,7 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 		.clients = t->clients};
 
 	p->past.greets |= t->sign[DP_SIGN_GREETED] && !tally[DP_TALLY_LATE];
-	if (are_quiet_flows_waiting(p))
-		f.counts.asked += (float)tally[DP_TALLY_QUIET];
+	f.counts.asked += (float)count_quiet_flows(p, tally[DP_TALLY_QUIET], now_ms);
 	/* While unserved flows hold the places, a client that a limit refuses is unserved too. */
 	if (p->past.stuck_ms == now_ms ||
 	    (t->has_turned_away && p->history->waiting_ms && p->past.replied_ms))

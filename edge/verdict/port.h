@@ -111,6 +111,10 @@ struct verdict_port {
 	struct verdict_share share;
 	struct verdict_group group;
 	struct verdict_senders senders; /* while the port has no visible socket and no answer */
+	struct verdict_quiet {		/* connections without a packet from the backend */
+		int32_t flows;		/* that have counted as asked */
+		uint64_t counted_ms;	/* the latest one */
+	} quiet;
 	struct verdict_restart {
 		bool is_unproven; /* the application has restarted, and has served no flow since */
 		float asked;	  /* the flows that it has got meanwhile */

@@ -249,6 +249,32 @@ static void test_a_containers_replies_between_examinations_name_the_hop(void **s
 	}
 }
 
+static void test_a_connection_that_was_briefly_quiet_counts_as_one_flow(void **state)
+{
+	const struct verdict_traffic old_flow = {
+		.sign = {[DP_SIGN_REQUEST] = 1, [DP_SIGN_REPLY] = 1}};
+	const struct verdict_traffic handshake = {
+		.sign = {[DP_SIGN_OPENED] = 1, [DP_SIGN_ACCEPTED] = 1},
+		.tally = {[DP_TALLY_QUIET] = 1, [DP_TALLY_ACCEPTED] = 1}};
+	const struct verdict_traffic served = {
+		.sign = {[DP_SIGN_REQUEST] = 1, [DP_SIGN_REPLY] = 1, [DP_SIGN_ACKED] = 1},
+		.tally = {[DP_TALLY_QUIET] = -1, [DP_TALLY_ASKED] = 1, [DP_TALLY_SERVED] = 1}};
+	const struct verdict_finding partial = {
+		.fault = FAULT_BLOCKED, .needs_clients = true, .is_shortfall = true};
+
+	(void)state;
+	begin(0);
+	port.share = (struct verdict_share){
+		.shortfall = VERDICT_SHARE_FELL, .asked = 8, .served = 2, .expected = 1};
+	verdict_port_convict(&port, partial, now_ms);
+	for (int i = 0; i < 10; i++) {
+		verdict_port_observe(&port, &old_flow, now_ms += STEP_MS);
+		verdict_port_observe(&port, &handshake, now_ms += STEP_MS);
+		verdict_port_observe(&port, &served, now_ms += STEP_MS);
+	}
+	assert_int_equal(port.fault, FAULT_NONE);
+}
+
 static void test_one_unreachable_host_convicts_a_nat_rule_at_any_moment(void **state)
 {
 	const struct scene working = {.traits = UDP, .exam = {ARRIVES}},
@@ -273,6 +299,7 @@ int main(void)
 		cmocka_unit_test(
 			test_a_round_of_long_polls_does_not_hide_that_a_container_loses_replies),
 		cmocka_unit_test(test_a_containers_replies_between_examinations_name_the_hop),
+		cmocka_unit_test(test_a_connection_that_was_briefly_quiet_counts_as_one_flow),
 		cmocka_unit_test(test_one_unreachable_host_convicts_a_nat_rule_at_any_moment),
 		cmocka_unit_test(test_a_pod_that_the_host_cannot_reach_is_not_closed),
 		cmocka_unit_test(test_an_application_that_crashes_again_without_serving_stays_out),
