@@ -94,6 +94,22 @@ static void begin(unsigned traits)
 		serve(traits);
 }
 
+static inline void begin_shortfall(unsigned traits)
+{
+	begin(traits);
+	verdict_port_exam_begin(&port, now_ms);
+	port.share = (struct verdict_share){.shortfall = VERDICT_SHARE_FELL,
+					    .asked = 30,
+					    .served = 3,
+					    .expected = 0.7f,
+					    .evidence = 20,
+					    .loss_evidence = 10,
+					    .is_lasting = true,
+					    .is_loss = true,
+					    .is_witnessed = true};
+	port.round.sign[DP_SIGN_PROBE_SENT] = 1;
+}
+
 static inline void begin_exam(void)
 {
 	verdict_port_exam_begin(&port, now_ms);

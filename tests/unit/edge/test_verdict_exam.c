@@ -95,22 +95,6 @@ static void test_a_partial_shortfall_does_not_hide_where_replies_stop(void **sta
 	assert_int_equal(verdict_examine(&port, &sends, now_ms).fault, FAULT_NONE);
 }
 
-static void begin_shortfall(unsigned traits)
-{
-	begin(traits);
-	verdict_port_exam_begin(&port, now_ms);
-	port.share = (struct verdict_share){.shortfall = VERDICT_SHARE_FELL,
-					    .asked = 30,
-					    .served = 3,
-					    .expected = 0.7f,
-					    .evidence = 20,
-					    .loss_evidence = 10,
-					    .is_lasting = true,
-					    .is_loss = true,
-					    .is_witnessed = true};
-	port.round.sign[DP_SIGN_PROBE_SENT] = 1;
-}
-
 static void test_one_briefly_queued_connection_does_not_disprove_an_allow_list(void **state)
 {
 	struct verdict_exam exam = {ARRIVES, .queued = 1};
@@ -196,49 +180,6 @@ static void test_an_allow_list_that_admits_half_is_no_fault_of_the_application(v
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
 }
 
-static void test_a_full_sibling_may_hand_over_only_long_polls(void **state)
-{
-	const struct verdict_exam exam = {ARRIVES};
-	const struct verdict_traffic gives_up = {.tally[DP_TALLY_ABANDONED] = 1};
-	const struct verdict_traffic full = {
-		.tally[DP_TALLY_SERVED] = 1, .clients.served = 1, .was_full = true};
-	struct model_comparison told = {0};
-	struct verdict_share share;
-
-	(void)state;
-	begin(0);
-	verdict_port_observe(&port, &full, now_ms);
-	verdict_port_describe(&port, 0, now_ms, &told);
-
-	begin_shortfall(0);
-	verdict_hear_sibling(&port, 0, &told, (struct verdict_relation){0});
-	port.round.sign[DP_SIGN_PROBE_ANSWERED] = port.round.sign[DP_SIGN_ACCEPTED] = 1;
-	port.share.since_ms = port.past.requested_ms = now_ms;
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
-
-	share = port.share;
-	verdict_port_observe(&port, &gives_up, now_ms);
-	port.share = share;
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
-}
-
-static void test_an_older_sibling_with_a_limit_may_hand_over_only_long_polls(void **state)
-{
-	const struct model_comparison older = {.serving_ports = 1};
-
-	(void)state;
-	for (int has_limit = 0; has_limit <= 1; has_limit++) {
-		begin_shortfall(0);
-		verdict_hear_sibling(&port, 0, &older,
-				     (struct verdict_relation){.has_limit = has_limit});
-		port.round.sign[DP_SIGN_PROBE_ANSWERED] = port.round.sign[DP_SIGN_ACCEPTED] = 1;
-		port.share.since_ms = port.past.requested_ms = now_ms;
-		assert_int_equal(
-			verdict_examine(&port, &(struct verdict_exam){ARRIVES}, now_ms).fault,
-			has_limit ? FAULT_NONE : FAULT_PARTIAL);
-	}
-}
-
 static void test_the_first_admitted_client_is_not_blamed_for_dropped_strangers(void **state)
 {
 	const struct scene dropped = {.traits = STRANGER | ANSWERS_PROBES, .exam = {ARRIVES}};
@@ -272,62 +213,6 @@ static void test_replies_that_a_container_has_sent_are_not_blamed_on_its_applica
 	exam.send_errors = 2;
 	port.share.expected = 0.6f;
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).stop, FAULT_REPLY_LOST);
-}
-
-static void test_late_polls_do_not_prolong_a_failed_trial(void **state)
-{
-	struct verdict_exam exam = {ARRIVES};
-
-	(void)state;
-	begin_shortfall(UDP);
-	port.fault = FAULT_PARTIAL;
-	port.trial_ms = now_ms;
-	port.proof = (struct verdict_proof){
-		.at_ms = now_ms, .share = 0.1f, .expected = 0.7f, .is_by_past = true};
-	port.share.is_loss = false;
-	port.share.is_slow = true;
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
-	exam.is_busy = true;
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
-	port.fault = FAULT_BLOCKED; /* load does not explain that */
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_BLOCKED);
-
-	/* A mute application serves nothing but those polls. */
-	exam.is_busy = false;
-	port.fault = FAULT_MUTE;
-	port.proof.share = port.share.served = 0;
-	port.share.may_have_polls = port.round.has_served = true;
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_MUTE);
-}
-
-static void test_a_late_poll_does_not_show_that_replies_pass_again(void **state)
-{
-	const struct verdict_finding lost = {.fault = FAULT_REPLY_LOST, .needs_clients = true};
-	const struct scene polls = {.traits = UDP | POLLS, .exam = {ARRIVES}};
-
-	(void)state;
-	begin(UDP);
-	verdict_port_convict(&port, lost, now_ms);
-	for (unsigned ms = 0; ms < 4000; ms += STEP_MS)
-		step(&polls, false);
-	assert_int_equal(port.fault, FAULT_REPLY_LOST);
-	serve(0);
-	assert_int_equal(port.fault, FAULT_NONE);
-}
-
-static void test_one_long_poll_does_not_vouch_for_a_containers_filtered_strangers(void **state)
-{
-	const struct verdict_exam filtered = {FOUND, .is_guest = true, .filtered = 6};
-
-	(void)state;
-	begin(UDP | SIBLING);
-	verdict_port_exam_begin(&port, now_ms);
-	port.share = (struct verdict_share){.shortfall = VERDICT_SHARE_FELL};
-	port.round.sign[DP_SIGN_REQUEST] = port.round.sign[DP_SIGN_OPENED] = 6;
-	port.silence.witness_ms = now_ms - 1500;
-	assert_int_equal(verdict_examine(&port, &filtered, now_ms).fault, FAULT_NONE);
-	port.silence.witness_ms = now_ms;
-	assert_int_equal(verdict_examine(&port, &filtered, now_ms).fault, FAULT_BLOCKED);
 }
 
 static void test_a_port_without_a_past_names_its_missing_route_after_a_takeover(void **state)
@@ -433,22 +318,6 @@ static void test_send_errors_between_examinations_name_the_hop(void **state)
 	}
 }
 
-static void test_a_last_poll_amid_junk_is_not_lost_by_another_applications_errors(void **state)
-{
-	const struct scene poll = {.traits = UDP | NO_PROBES, .exam = {ARRIVES}};
-	const struct scene junk = {.traits = UDP | NO_PROBES | STRANGER,
-				   .exam = {ARRIVES, .send_errors = 30}};
-
-	(void)state;
-	begin(UDP);
-	while (!verdict_port_is_witnessed(&port, now_ms))
-		step(&poll, true);
-	for (unsigned ms = 0; ms < 8000; ms += STEP_MS) {
-		step(&junk, true);
-		assert_int_equal(port.fault, FAULT_NONE);
-	}
-}
-
 static void test_the_rate_limit_of_icmp_errors_does_not_acquit_a_nat_rule(void **state)
 {
 	const struct scene stale = {.traits = UDP | ANSWERS_PROBES | NO_WAY, .exam = {FOUND}},
@@ -465,49 +334,6 @@ static void test_the_rate_limit_of_icmp_errors_does_not_acquit_a_nat_rule(void *
 	}
 }
 
-static void test_the_first_long_polls_of_a_candidate_are_no_fault(void **state)
-{
-	const struct scene polls = {.traits = ACCEPTS | ANSWERS_PROBES, .exam = {FOUND}};
-
-	(void)state;
-	begin(FRESH);
-	port.sibling = (struct verdict_sibling){.is_serving = true,
-						.count = 1,
-						.share_count = 1,
-						.share_sum = 0.7f,
-						.share_max = 0.7f};
-	serve(0);
-	serve(0);
-	for (unsigned ms = 0; ms < 8000; ms += STEP_MS) {
-		step(&polls, ms % 1000 == 0 && ms < 3000);
-		assert_int_equal(port.fault, FAULT_NONE);
-	}
-}
-
-static void test_late_polls_do_not_hide_that_only_syns_pass(void **state)
-{
-	const struct scene only_syns = {.traits = ACCEPTS | ANSWERS_PROBES | NO_ACKS | REPEATS,
-					.exam = {FOUND}};
-	const struct verdict_traffic poll = {.tally[DP_TALLY_ASKED] = 1},
-				     reply = {.sign[DP_SIGN_REPLY] = 1,
-					      .tally[DP_TALLY_SERVED] = 1,
-					      .tally[DP_TALLY_LATE] = 1};
-
-	(void)state;
-	begin(0);
-	for (unsigned ms = 0; ms < 8000; ms += 2 * STEP_MS) {
-		serve(0);
-		serve(0);
-		verdict_port_observe(&port, &poll, now_ms);
-	}
-	for (unsigned ms = 0; ms < 8000 && !port.fault; ms += STEP_MS) {
-		step(&only_syns, true);
-		if (ms % 500 == 0)
-			verdict_port_observe(&port, &reply, now_ms);
-	}
-	assert_int_equal(port.fault, FAULT_BLOCKED);
-}
-
 static void test_an_answer_to_another_address_does_not_overrule_the_clients(void **state)
 {
 	struct verdict_exam exam = {SELECTIVE_GUEST, .is_answer_due = true};
@@ -519,19 +345,6 @@ static void test_an_answer_to_another_address_does_not_overrule_the_clients(void
 	assert_true(verdict_examine(&port, &exam, now_ms).is_shortfall);
 	exam.is_selective = false;
 	assert_false(verdict_examine(&port, &exam, now_ms).is_shortfall);
-}
-
-static void test_lucky_siblings_do_not_make_a_run_of_long_polls_a_loss(void **state)
-{
-	(void)state;
-	begin_shortfall(0);
-	add_busy_sibling();
-	assert_true(verdict_is_below_siblings(&port));
-	port.share.has_fallen = true;
-	port.share.asked = 12;
-	port.share.served = 1;
-	port.share.evidence = verdict_share_evidence(&port.share, 0.62f);
-	assert_false(verdict_falls_short(&port));
 }
 
 static void test_the_heir_of_pinned_clients_is_overloaded_only_with_a_queue(void **state)
@@ -638,70 +451,41 @@ static void test_an_unfinished_handshake_and_a_late_reply_end_no_stall(void **st
 	assert_int_equal(verdict_examine(&port, &x, now_ms).fault, FAULT_NONE);
 }
 
-static void test_late_polls_do_not_make_a_pods_allow_list_a_partial_loss(void **state)
-{
-	const struct verdict_exam exam = {.is_answer_due = true, .is_selective = true};
-
-	(void)state;
-	begin_shortfall(UDP);
-	add_busy_sibling();
-	port.share.served = 2;
-	port.share.since_ms = now_ms;
-	port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_REQUEST] = 10;
-	port.round.sign[DP_SIGN_PROBE_SENT] = 2;
-	port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_BLOCKED);
-	port.share.is_witnessed = false;
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(
-			test_an_allow_list_counts_although_its_strangers_came_between_examinations),
-		cmocka_unit_test(test_a_queue_explains_ignored_syns_only_if_it_overflows),
-		cmocka_unit_test(test_the_heir_of_pinned_clients_is_overloaded_only_with_a_queue),
-		cmocka_unit_test(
-			test_old_replies_do_not_hide_the_retest_of_a_port_that_gets_only_syns),
+		cmocka_unit_test(test_a_partial_shortfall_does_not_hide_where_replies_stop),
 		cmocka_unit_test(
 			test_one_briefly_queued_connection_does_not_disprove_an_allow_list),
 		cmocka_unit_test(
-			test_replies_that_a_container_has_sent_are_not_blamed_on_its_application),
+			test_old_replies_do_not_hide_the_retest_of_a_port_that_gets_only_syns),
 		cmocka_unit_test(
-			test_a_last_poll_amid_junk_is_not_lost_by_another_applications_errors),
-		cmocka_unit_test(
-			test_a_busy_heir_that_serves_fewer_flows_than_before_is_not_overloaded),
-		cmocka_unit_test(test_a_full_sibling_may_hand_over_only_long_polls),
-		cmocka_unit_test(test_an_older_sibling_with_a_limit_may_hand_over_only_long_polls),
-		cmocka_unit_test(test_the_first_long_polls_of_a_candidate_are_no_fault),
-		cmocka_unit_test(test_the_rate_limit_of_icmp_errors_does_not_acquit_a_nat_rule),
-		cmocka_unit_test(test_a_partial_shortfall_does_not_hide_where_replies_stop),
+			test_an_allow_list_counts_although_its_strangers_came_between_examinations),
+		cmocka_unit_test(test_a_queue_explains_ignored_syns_only_if_it_overflows),
 		cmocka_unit_test(
 			test_an_allow_list_that_admits_half_is_no_fault_of_the_application),
 		cmocka_unit_test(
 			test_the_first_admitted_client_is_not_blamed_for_dropped_strangers),
-		cmocka_unit_test(test_late_polls_do_not_prolong_a_failed_trial),
-		cmocka_unit_test(test_a_late_poll_does_not_show_that_replies_pass_again),
-		cmocka_unit_test(test_a_container_is_not_blamed_when_its_filtered_strangers_leave),
 		cmocka_unit_test(
-			test_one_long_poll_does_not_vouch_for_a_containers_filtered_strangers),
+			test_replies_that_a_container_has_sent_are_not_blamed_on_its_application),
 		cmocka_unit_test(
 			test_a_port_without_a_past_names_its_missing_route_after_a_takeover),
+		cmocka_unit_test(test_a_container_is_not_blamed_when_its_filtered_strangers_leave),
 		cmocka_unit_test(
 			test_an_earlier_examination_names_the_hop_of_a_container_without_requests),
 		cmocka_unit_test(
 			test_an_earlier_examination_names_the_hop_of_a_host_without_requests),
 		cmocka_unit_test(test_send_errors_between_examinations_name_the_hop),
-		cmocka_unit_test(test_late_polls_do_not_hide_that_only_syns_pass),
+		cmocka_unit_test(test_the_rate_limit_of_icmp_errors_does_not_acquit_a_nat_rule),
 		cmocka_unit_test(test_an_answer_to_another_address_does_not_overrule_the_clients),
-		cmocka_unit_test(test_lucky_siblings_do_not_make_a_run_of_long_polls_a_loss),
-		cmocka_unit_test(test_an_unfinished_handshake_and_a_late_reply_end_no_stall),
+		cmocka_unit_test(test_the_heir_of_pinned_clients_is_overloaded_only_with_a_queue),
+		cmocka_unit_test(
+			test_a_busy_heir_that_serves_fewer_flows_than_before_is_not_overloaded),
 		cmocka_unit_test(test_one_waiting_datagram_of_many_is_no_stalled_queue),
 		cmocka_unit_test(
 			test_an_allow_list_explains_the_shortfall_after_its_strangers_have_left),
 		cmocka_unit_test(test_only_an_unserved_flow_fails_a_trial_amid_a_hosts_send_errors),
-		cmocka_unit_test(test_late_polls_do_not_make_a_pods_allow_list_a_partial_loss),
+		cmocka_unit_test(test_an_unfinished_handshake_and_a_late_reply_end_no_stall),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
