@@ -304,6 +304,12 @@ static bool has_taken_client(const struct verdict_port *p)
 	       p->past.opener == verdict_client_tag(&p->sibling.client);
 }
 
+bool verdict_may_get_other_flows(const struct verdict_port *p)
+{
+	return p->sibling.is_selecting || (p->is_pinned && !p->share.is_witnessed &&
+					   p->sibling.share_max < SIBLING_SHARE_CLEAN);
+}
+
 bool verdict_is_below_past(const struct verdict_port *p)
 {
 	const struct verdict_share *s = &p->share;

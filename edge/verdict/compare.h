@@ -37,6 +37,8 @@ uint8_t verdict_yield_pct(float flows_per_s);
 /* An estimate of the share of the port's flows that a candidate gets now. */
 float verdict_yielded_share(const struct verdict_port *p, uint64_t now_ms);
 
+/* May the port get other kinds of flows than its siblings? A full sibling selects its flows, and pinned clients differ. */
+bool verdict_may_get_other_flows(const struct verdict_port *p);
 bool verdict_is_below_past(const struct verdict_port *p);
 bool verdict_is_below_siblings(const struct verdict_port *p);
 static inline bool verdict_falls_short(const struct verdict_port *p)

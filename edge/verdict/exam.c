@@ -524,10 +524,10 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 	return are_requests_ignored(p) ? FAULT_BLOCKED : FAULT_MUTE;
 }
 
-/* A sibling at its limit may keep the short requests and hand over the long polls. Only a client that gives up then shows a fault. */
+/* If the siblings may have all the short requests, only a client that gives up shows a fault. */
 static bool may_get_only_polls(const struct verdict_port *p, enum fault cause)
 {
-	return (cause == FAULT_MUTE || cause == FAULT_PARTIAL) && p->sibling.is_selecting &&
+	return (cause == FAULT_MUTE || cause == FAULT_PARTIAL) && verdict_may_get_other_flows(p) &&
 	       p->l4_proto == IPPROTO_TCP && !p->fault &&
 	       p->past.requested_ms >= p->share.since_ms &&
 	       p->past.abandoned_ms < p->share.since_ms;

@@ -45,6 +45,36 @@ static void test_an_older_sibling_with_a_limit_may_hand_over_only_long_polls(voi
 	}
 }
 
+static enum fault examine_pinned_strangers(float sibling_share, bool has_given_up)
+{
+	begin_shortfall(0);
+	history.asked_ms = now_ms;
+	port.is_pinned = true;
+	port.share = (struct verdict_share){.shortfall = VERDICT_SHARE_NEVER,
+					    .asked = 17,
+					    .expected = 0.94f,
+					    .evidence = 40,
+					    .since_ms = now_ms,
+					    .is_lasting = true,
+					    .is_loss = true};
+	port.sibling = (struct verdict_sibling){.is_serving = true, .count = 1, .share_count = 1};
+	port.sibling.share_sum = port.sibling.share_max = sibling_share;
+	port.sibling.peer_share_max = sibling_share;
+	port.round.sign[DP_SIGN_PROBE_ANSWERED] = port.round.sign[DP_SIGN_ACCEPTED] = 1;
+	port.past.accepted_ms = port.past.requested_ms = port.past.acked_ms = now_ms;
+	port.past.abandoned_ms = has_given_up ? now_ms : 0;
+	return verdict_examine(&port, &(struct verdict_exam){ARRIVES}, now_ms).fault;
+}
+
+static void test_pinned_strangers_may_send_only_long_polls(void **state)
+{
+	(void)state;
+	assert_int_equal(examine_pinned_strangers(0.79f, false), FAULT_NONE);
+	assert_int_equal(examine_pinned_strangers(0.79f, true), FAULT_MUTE);
+	/* A sibling that serves all flows promptly shows that the service has no long polls. */
+	assert_int_equal(examine_pinned_strangers(1, false), FAULT_MUTE);
+}
+
 static void test_late_polls_do_not_prolong_a_failed_trial(void **state)
 {
 	struct verdict_exam exam = {ARRIVES};
@@ -195,6 +225,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_a_full_sibling_may_hand_over_only_long_polls),
 		cmocka_unit_test(test_an_older_sibling_with_a_limit_may_hand_over_only_long_polls),
+		cmocka_unit_test(test_pinned_strangers_may_send_only_long_polls),
 		cmocka_unit_test(test_late_polls_do_not_prolong_a_failed_trial),
 		cmocka_unit_test(test_a_late_poll_does_not_show_that_replies_pass_again),
 		cmocka_unit_test(
