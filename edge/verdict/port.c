@@ -337,6 +337,7 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 	if (p->past.is_opener_witness && f.counts.asked > 0)
 		f.witnesses = had_witness ? f.counts.asked : 1;
 	p->past.has_served_promptly |= f.counts.served > f.counts.late;
+	p->proof.late += f.counts.late;
 	note_restarted_flows(p, t, &f.counts);
 	p->round.has_served |= f.counts.served || f.counts.missed;
 	if (are_flows_leaving(p, now_ms)) {

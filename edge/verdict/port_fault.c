@@ -59,10 +59,18 @@ static bool serves_again(const struct verdict_port *p, uint64_t now_ms)
 	return s->served > (may_be_partial(p, now_ms) ? 1.0f : 0.0f);
 }
 
+/* Is the lower share the usual one now? The port's past would then only cause the same fault again. */
+static bool is_past_outdated(const struct verdict_port *p, uint64_t now_ms)
+{
+	if (p->proof.waiting && 2 * p->proof.late >= p->proof.waiting)
+		return true;
+	return p->proof.share && now_ms > p->proof.at_ms + ACCEPTED_MS &&
+	       !verdict_has_alternative(p, now_ms);
+}
+
 void verdict_port_end_fault_if_over(struct verdict_port *p, uint64_t now_ms)
 {
-	bool is_accepted = p->proof.share && now_ms > p->proof.at_ms + ACCEPTED_MS &&
-			   !verdict_has_alternative(p, now_ms);
+	bool is_accepted = is_past_outdated(p, now_ms);
 	uint64_t end_ms =
 		MIN(p->trial_ms + TRIAL_SPAN_MS, p->proof.is_tentative ? p->expiry_ms : UINT64_MAX);
 

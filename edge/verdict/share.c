@@ -594,11 +594,8 @@ struct verdict_share verdict_history_retry(const struct verdict_history *h, floa
 
 	for (size_t i = 0; i < h->span_count; i++)
 		widen(&w, &h->span[i], now_ms);
-	if (proof->waiting && 2 * w.counts.late >= proof->waiting)
-		w.spans =
-			(float)w.span_count; /* the late replies count although no new flow comes */
-	else if ((proof->expected > SHARE_SLOW || may_have_polls(&w)) &&
-		 now_ms < (proof->at_ms ?: now_ms) + POLL_MAX_MS)
+	if ((proof->expected > SHARE_SLOW || may_have_polls(&w)) &&
+	    now_ms < (proof->at_ms ?: now_ms) + POLL_MAX_MS)
 		w.counts.served -= w.counts.late;
 	s = describe(&w, expected, now_ms);
 	s.is_witnessed |= !s.served && w.witnessed_spans;

@@ -112,6 +112,7 @@ struct verdict_proof {
 	bool is_tentative; /* junk and a lull in clients could explain it */
 	bool is_weak;	   /* only strangers have failed, and only a standby has served them */
 	float waiting; /* unserved flows whose late replies would show that the port was only slow */
+	float late;    /* such replies */
 };
 
 void verdict_history_add(struct verdict_history *h, const struct verdict_flows *f, uint64_t now_ms);

@@ -116,6 +116,28 @@ static void test_a_primary_whose_replies_take_3_s_keeps_its_clients(void **state
 	}
 }
 
+/* Until their replies come, such polls look exactly like a loss. */
+static void test_long_polls_that_replace_prompt_requests_are_no_fault_once_answered(void **state)
+{
+	static const char *const layouts[] = {"n", "nn", "ns", "nf", "nnf"};
+	const struct scene before = {REAL(20, 12)};
+	const struct stream real = {CLIENTS(4, 12), .bytes = BYTES},
+			    polls = {CLIENTS(16, 12), .bytes = BYTES, .delay_ms = 8000};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(layouts); i++)
+		for (long seed = 0; seed < seeds(); seed++) {
+			struct counts c;
+
+			begin(&before, layouts[i], seed);
+			(void)world_run(18, real, polls);
+			assert_int_equal(world.app->verdict.fault, FAULT_NONE);
+			c = world_run(40, real, polls);
+			assert_int_equal(c.faults, 0);
+			assert_in_range(c.to_spares, 0, c.flows / 10);
+		}
+}
+
 static void test_earlier_long_polls_do_not_witness_the_junk_that_follows(void **state)
 {
 	const struct stream real = {CLIENTS(6, 8), .bytes = BYTES},
@@ -322,6 +344,8 @@ int main(void)
 			test_a_maintenance_page_does_not_replace_a_primary_that_serves_its_clients),
 		cmocka_unit_test(test_a_lucky_candidate_rarely_turns_added_long_polls_into_a_loss),
 		cmocka_unit_test(test_a_primary_whose_replies_take_3_s_keeps_its_clients),
+		cmocka_unit_test(
+			test_long_polls_that_replace_prompt_requests_are_no_fault_once_answered),
 		cmocka_unit_test(test_earlier_long_polls_do_not_witness_the_junk_that_follows),
 		cmocka_unit_test(
 			test_junk_that_has_ended_is_not_compared_with_the_clients_that_follow),

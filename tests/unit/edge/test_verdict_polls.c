@@ -75,6 +75,21 @@ static void test_pinned_strangers_may_send_only_long_polls(void **state)
 	assert_int_equal(examine_pinned_strangers(1, false), FAULT_MUTE);
 }
 
+static void test_a_fault_ends_when_half_of_its_waiting_flows_get_late_replies(void **state)
+{
+	const struct verdict_traffic two_replies = {.tally[DP_TALLY_SERVED] = 2,
+						    .tally[DP_TALLY_LATE] = 2};
+
+	(void)state;
+	begin(FRESH);
+	port.fault = FAULT_MUTE;
+	port.proof = (struct verdict_proof){.at_ms = now_ms, .expected = 0.7f, .waiting = 8};
+	verdict_port_observe(&port, &two_replies, now_ms + 4000);
+	assert_int_equal(port.fault, FAULT_MUTE);
+	verdict_port_observe(&port, &two_replies, now_ms + 5000);
+	assert_int_equal(port.fault, FAULT_NONE);
+}
+
 static void test_late_polls_do_not_prolong_a_failed_trial(void **state)
 {
 	struct verdict_exam exam = {ARRIVES};
@@ -226,6 +241,7 @@ int main(void)
 		cmocka_unit_test(test_a_full_sibling_may_hand_over_only_long_polls),
 		cmocka_unit_test(test_an_older_sibling_with_a_limit_may_hand_over_only_long_polls),
 		cmocka_unit_test(test_pinned_strangers_may_send_only_long_polls),
+		cmocka_unit_test(test_a_fault_ends_when_half_of_its_waiting_flows_get_late_replies),
 		cmocka_unit_test(test_late_polls_do_not_prolong_a_failed_trial),
 		cmocka_unit_test(test_a_late_poll_does_not_show_that_replies_pass_again),
 		cmocka_unit_test(

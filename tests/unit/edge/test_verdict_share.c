@@ -424,19 +424,6 @@ static void test_a_mute_backend_yields_no_rare_flow_that_the_proof_needs(void **
 	}
 }
 
-static void test_early_long_polls_end_no_fault_of_a_port_that_never_served(void **state)
-{
-	const struct verdict_proof proof = {.at_ms = 1000, .expected = 0.7f, .waiting = 8};
-	const struct verdict_flows polls = {.counts = {.served = 2, .late = 2}};
-	struct verdict_history h = {0};
-
-	(void)state;
-	verdict_history_add(&h, &polls, 5000);
-	assert_false(verdict_history_retry(&h, 0.7f, &proof, 5000).served > 0);
-	verdict_history_add(&h, &polls, 6000);
-	assert_true(verdict_history_retry(&h, 0.7f, &proof, 6000).served > 0);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -467,7 +454,6 @@ int main(void)
 		cmocka_unit_test(test_a_partial_loss_that_looks_like_a_lull_is_found_within_10_s),
 		cmocka_unit_test(test_junk_does_not_prolong_the_trial_of_a_mute_backend),
 		cmocka_unit_test(test_a_mute_backend_yields_no_rare_flow_that_the_proof_needs),
-		cmocka_unit_test(test_early_long_polls_end_no_fault_of_a_port_that_never_served),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
