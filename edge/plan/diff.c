@@ -343,7 +343,7 @@ int plan_diff_backend(struct plan_work *w, const struct plan_backend_ent *old, s
 	if (old && !is_left_out) {
 		next->idx = old->idx;
 		if (!up && DP_BE_STATE(old->word) == DP_BE_UP)
-			stage = STAGE_DOWN;
+			stage = STAGE_LEFT;
 	} else if (is_left_out ? no_room(w, POOL_BACKEND)
 			       : plan_take(w, POOL_BACKEND, &next->idx)) {
 		plan_short(w, "a backend of service %.31s gets no packets", key->service);

@@ -173,6 +173,7 @@ struct plan_svc_ent { /* by (name, family, part) */
 	struct dp_svc value;
 	struct plan_block *rows; /* NULL = no table */
 	uint64_t forget_ms; /* a previous owner of its rows is to be forgotten; UINT64_MAX = none */
+	uint32_t lost_rows; /* sampled rows whose owners have failed since the table was planned */
 	struct plan_distant distant;
 	bool is_local; /* local=prefer, last resort or fallback: no other edge has this table */
 };

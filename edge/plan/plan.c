@@ -9,6 +9,10 @@
 #include "edge/plan/internal.h"
 #include "gossip/base/hash.h"
 
+#define SAMPLED_ROWS 256u
+/* With an eighth of the rows left, DP_SUBST_TRIES find a substitute for all but one flow in 5,000. */
+#define LOST_ROWS_MAX (SAMPLED_ROWS * 7 / 8)
+
 const char *plan_op_text(enum plan_op_kind kind)
 {
 	switch (kind) {
@@ -277,12 +281,45 @@ size_t plan_vip_count(const struct plan_state *s)
 
 /* ---- urgent words */
 
+static int svc_name_cmp(const void *name, const void *ent)
+{
+	return strcmp(name, ((const struct plan_svc_ent *)ent)->name);
+}
+
+static uint32_t sampled_rows(const struct plan_block *rows, uint32_t owner)
+{
+	uint32_t owned = 0;
+
+	for (uint32_t i = 0; rows && i < SAMPLED_ROWS; i++)
+		owned += plan_row_field(rows, PLAN_OWNER,
+					(uint32_t)((uint64_t)i * rows->count / SAMPLED_ROWS)) ==
+			 owner;
+	return owned;
+}
+
+/* Adds the backend's rows to the lost rows of its service's tables. Returns false if a table then has too few substitutes. */
+static bool lose_rows(struct plan_state *s, const struct plan_backend_ent *b)
+{
+	struct plan_svc_ent *svc = FIND(b->key.service, s->svc, s->svc_count, svc_name_cmp);
+	bool has_substitutes = true;
+
+	while (svc && svc > s->svc && !svc_name_cmp(b->key.service, svc - 1))
+		svc--;
+	for (; svc && svc < s->svc + s->svc_count && !svc_name_cmp(b->key.service, svc); svc++) {
+		uint32_t owned = sampled_rows(svc->rows, b->idx);
+
+		svc->lost_rows += owned;
+		has_substitutes &= !owned || svc->lost_rows <= LOST_ROWS_MAX;
+	}
+	return has_substitutes;
+}
+
 bool plan_backend_down(struct plan_state *s, const struct node_id *node, const char *backend_key,
 		       struct plan_op *ret_op)
 {
 	struct plan_backend_ent *b = find_backend(s, node, backend_key);
 
-	if (!b || DP_BE_STATE(b->word) == DP_BE_DEAD)
+	if (!b || DP_BE_STATE(b->word) == DP_BE_DEAD || !lose_rows(s, b))
 		return false;
 	b->word = DP_BE_WORD(DP_BE_DEAD, DP_BE_NODE(b->word), DP_BE_TOKEN(b->word));
 	*ret_op = (struct plan_op){.kind = PLAN_BACKEND, .idx = b->idx, .arg.word = b->word};

@@ -3,10 +3,10 @@
  *
  * struct plan_state mirrors the contents of the maps in user space: indexes given out, rows, ports. plan_diff()
  * compares it with a wanted state and appends operations in the order that keeps every packet served:
- *   1 words of backends and nodes that died     2 what rested a second since nothing refers to it: zeroed, free again
+ *   1 words of removed backends, dead nodes     2 what rested a second since nothing refers to it: zeroed, free again
  *   3 new nodes, then backends that are new, changed or back     4 rows of rebuilt tables, into free ranges
- *   5 service words (the flips), then words of nodes that left     6 port pages, directories, VIPs, VIP slots
- *   7 VIPs that are gone, services left without a table
+ *   5 service words (the flips), then words of failing backends and of nodes that left
+ *   6 port pages, directories, VIPs, VIP slots     7 VIPs that are gone, services left without a table
  * A list may be cut anywhere (the process dies): what was applied so far serves, and plan_adopt() goes on from there.
  *
  * Indexes   0 is none. A node, backend or service keeps its index as long as it exists; a node whose mesh address
@@ -189,7 +189,8 @@ int plan_adopt(struct plan_state *s, const struct plan_image *image, const struc
 	       uint64_t now_ms);
 
 /* Urgent: before routes are computed again, one word for a backend (node) that died. The mirror is brought up to date,
- * so the next diff does not repeat it. false: unknown, or already so. */
+ * so the next diff does not repeat it. false: unknown, or already so. A failing backend may still serve, so its word also
+ * waits for the next table if too few substitutes remain. */
 bool plan_backend_down(struct plan_state *s, const struct node_id *node, const char *backend_key,
 		       struct plan_op *ret_op);
 bool plan_node_down(struct plan_state *s, const struct node_id *id, struct plan_op *ret_op);

@@ -157,7 +157,7 @@ static int update_backend(struct update *u, size_t view_idx)
 	if (op.arg.word == ent->word)
 		return 0;
 	if (!is_up && DP_BE_STATE(ent->word) == DP_BE_UP)
-		stage = STAGE_DOWN;
+		stage = STAGE_LEFT;
 	u->change[u->change_count++] = (struct change){.backend = ent, .word = op.arg.word};
 	return plan_emit(&u->w, stage, &op);
 }

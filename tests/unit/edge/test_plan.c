@@ -58,7 +58,7 @@ static void test_diff_when_node_is_known_by_summary_then_flagged(void **state)
 	plan_state_free(s);
 }
 
-static void test_diff_when_backend_dies_then_its_word_comes_first(void **state)
+static void test_diff_when_backend_fails_then_its_word_follows_the_flip(void **state)
 {
 	struct plan_list l = {0};
 	struct plan_state *s;
@@ -76,15 +76,15 @@ static void test_diff_when_backend_dies_then_its_word_comes_first(void **state)
 	w.backend[5].health = MODEL_HEALTH_FAILING;
 	diff(&w, s, 10, &l);
 	assert_int_equal(l.op_count, 3);
-	assert_int_equal(l.op[0].kind, PLAN_BACKEND);
-	assert_int_equal(l.op[0].idx, idx);
-	assert_int_equal(DP_BE_STATE(l.op[0].arg.word), DP_BE_DEAD);
-	assert_int_equal(DP_BE_TOKEN(l.op[0].arg.word), w.backend[5].backend.token);
-	assert_int_equal(l.op[1].kind, PLAN_ROWS);
-	first_rows = l.op[1].idx;
+	assert_int_equal(l.op[0].kind, PLAN_ROWS);
+	first_rows = l.op[0].idx;
 	assert_int_not_equal(first_rows, 0); /* not where the table in force is */
-	assert_int_equal(l.op[2].kind, PLAN_SVC);
-	assert_int_equal(DP_TABLE_OFFSET(l.op[2].arg.svc.table), first_rows);
+	assert_int_equal(l.op[1].kind, PLAN_SVC);
+	assert_int_equal(DP_TABLE_OFFSET(l.op[1].arg.svc.table), first_rows);
+	assert_int_equal(l.op[2].kind, PLAN_BACKEND);
+	assert_int_equal(l.op[2].idx, idx);
+	assert_int_equal(DP_BE_STATE(l.op[2].arg.word), DP_BE_DEAD);
+	assert_int_equal(DP_BE_TOKEN(l.op[2].arg.word), w.backend[5].backend.token);
 	assert_int_equal(plan_due_ms(s), 10 + PLAN_REST_MS);
 	/* Back: the word before the rows that use it; the index is still its own. */
 	w.backend[5].health = MODEL_HEALTH_PASSING;
@@ -204,6 +204,30 @@ static void test_down_when_urgent_then_the_diff_does_not_repeat_it(void **state)
 	plan_state_free(s);
 }
 
+/* A backend that fails its check may still serve. Without a substitute, its word would drop the packets until the flip. */
+static void test_down_when_no_substitute_remains_then_the_word_waits_for_the_table(void **state)
+{
+	struct plan_list l = {0};
+	struct plan_state *s;
+	struct world w;
+
+	(void)state;
+	small_world(&w);
+	assert_int_equal(plan_state_new(&sizes, &s), 0);
+	diff(&w, s, 0, &l);
+	for (size_t i = 5; i <= 20; i += 5) {
+		const struct node_id *node = &w.node[w.backend[i].node_idx].id;
+		char key[MODEL_KEY_MAX];
+		struct plan_op op;
+
+		route_backend_key(&w.backend[i], key);
+		assert_int_not_equal(plan_backend_idx(s, node, key), 0);
+		assert_int_equal(plan_backend_down(s, node, key, &op), i < 20);
+	}
+	plan_list_clear(&l);
+	plan_state_free(s);
+}
+
 static void test_diff_when_things_go_then_indexes_rest_before_reuse(void **state)
 {
 	struct plan_list l = {0};
@@ -310,7 +334,8 @@ static void test_diff_when_self_hosts_a_backend_then_service_names_its_slot(void
 	assert_int_equal(l.op[l.op_count - 1].arg.svc.local_slot, 10);
 	w.backend[5].health = MODEL_HEALTH_FAILING;
 	diff(&w, s, 20, &l);
-	assert_int_equal(l.op[l.op_count - 1].arg.svc.local_slot, 5);
+	assert_int_equal(l.op[l.op_count - 2].kind, PLAN_SVC);
+	assert_int_equal(l.op[l.op_count - 2].arg.svc.local_slot, 5);
 	w.has_backend[10] = false;
 	diff(&w, s, 30, &l);
 	assert_int_equal(l.op[l.op_count - 1].arg.svc.local_slot, 0);
@@ -447,11 +472,13 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_diff_when_first_then_writes_all_of_it),
 		cmocka_unit_test(test_diff_when_node_is_known_by_summary_then_flagged),
-		cmocka_unit_test(test_diff_when_backend_dies_then_its_word_comes_first),
+		cmocka_unit_test(test_diff_when_backend_fails_then_its_word_follows_the_flip),
 		cmocka_unit_test(test_diff_when_node_is_suspect_then_its_state_comes_first),
 		cmocka_unit_test(test_diff_when_node_left_then_its_state_follows_the_flips),
 		cmocka_unit_test(test_diff_when_node_returns_without_forwarder_then_it_stays_down),
 		cmocka_unit_test(test_down_when_urgent_then_the_diff_does_not_repeat_it),
+		cmocka_unit_test(
+			test_down_when_no_substitute_remains_then_the_word_waits_for_the_table),
 		cmocka_unit_test(test_diff_when_things_go_then_indexes_rest_before_reuse),
 		cmocka_unit_test(test_diff_when_two_vips_share_a_slot_then_it_says_ask),
 		cmocka_unit_test(test_diff_when_self_hosts_a_backend_then_service_names_its_slot),

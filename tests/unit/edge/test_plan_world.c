@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* The plan against maps made of plain memory: a model world changes at random, every operation is applied one by one,
  * and after each one the memory is walked as the forwarder walks it. SEED= in the environment repeats a run. */
+#include "edge/plan/internal.h"
 #include "tests/lib/plan_vip.h"
 #include "tests/unit/edge/plan_mem.h"
 
@@ -263,8 +264,17 @@ static void check_final(struct run *r, const struct seen *o, const struct plan_s
 	assert_int_equal(r->m.vipmap.count, plan_vip_count(s));
 }
 
-/* Words of the dying come first, then what is free again, nodes, backends, rows, services, ports. */
-static void check_order(const struct mem *m, const struct plan_list *l)
+static bool has_backend_idx(const struct plan_state *s, uint32_t idx)
+{
+	for (size_t i = 0; i < s->backend_count; i++)
+		if (s->backend[i].idx == idx)
+			return true;
+	return false;
+}
+
+/* Words of removed backends and dead nodes come first, then what is free again, nodes, backends, rows, services, words of failing
+ * backends, and ports. */
+static void check_order(const struct mem *m, const struct plan_state *s, const struct plan_list *l)
 {
 	static const int rank[] = {
 		[PLAN_NODE] = 2, [PLAN_NODE_GONE] = 1, [PLAN_NODE_STATE] = 2, [PLAN_BACKEND] = 3,
@@ -283,7 +293,7 @@ static void check_order(const struct mem *m, const struct plan_list *l)
 			if (op->arg.word == 0)
 				k = 1;
 			else if (DP_BE_STATE(m->backend[op->idx]) == DP_BE_UP)
-				k = 0;
+				k = has_backend_idx(s, op->idx) ? rank[PLAN_PORTPAGE] : 0;
 		}
 		if (op->kind == PLAN_SVC && !op->arg.svc.family)
 			k = 1;
@@ -389,7 +399,7 @@ static void one_world(unsigned int world_seed, size_t rounds, size_t *ret_ops, s
 		note_good(&r, &o, 1);
 		if (plan_diff(s, &o.view, o.routes, &self, now_ms, &l, &e))
 			fail_msg("SEED=%u round %zu: %s", world_seed, round, e.text);
-		check_order(&r.m, &l);
+		check_order(&r.m, s, &l);
 		cut = dies && l.op_count ? rnd((unsigned int)l.op_count) : l.op_count;
 		for (size_t i = 0; i < cut; i++) {
 			apply(&r.m, &l.op[i]);
