@@ -72,6 +72,12 @@ OF_LAST_RELEASE = [
         lambda case: case.has("app=long") and retest_gets_all_rows(case),
     ),
     Known(
+        "an edge of the last release drops datagrams as a table's last backend fails",
+        r"promise 8: \w+ without a cause: [12] no reply",
+        lambda case: case.has("fault=deploys|deploys-two-protocols")
+        and EDGE in case.mesh.old,
+    ),
+    Known(
         "a worker of the last release takes unanswered noise for overload",
         r"recovery: \S+ gets no clients",
         lambda case: case.noise
