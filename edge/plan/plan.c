@@ -319,7 +319,10 @@ bool plan_backend_down(struct plan_state *s, const struct node_id *node, const c
 {
 	struct plan_backend_ent *b = find_backend(s, node, backend_key);
 
-	if (!b || DP_BE_STATE(b->word) == DP_BE_DEAD || !lose_rows(s, b))
+	if (!b || DP_BE_STATE(b->word) == DP_BE_DEAD)
+		return false;
+	/* Adopted maps may have to wait long for their next table. */
+	if (!s->is_adopted && !lose_rows(s, b))
 		return false;
 	b->word = DP_BE_WORD(DP_BE_DEAD, DP_BE_NODE(b->word), DP_BE_TOKEN(b->word));
 	*ret_op = (struct plan_op){.kind = PLAN_BACKEND, .idx = b->idx, .arg.word = b->word};
