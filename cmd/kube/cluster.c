@@ -19,7 +19,7 @@ struct pod {
 	struct ip_addr addr;
 	uint8_t readiness;
 	/* Only while they are counted. */
-	uint32_t ports;
+	const struct kube_slice *slice;
 	struct kube_known *of;
 };
 
@@ -29,6 +29,7 @@ struct kube_slice {
 	struct kube_placement placement;
 	bool are_ports_known;
 	uint32_t port_count, port_id[MODEL_PORTS_MAX];
+	uint16_t udp_port[MODEL_PORTS_MAX]; /* 0 for another protocol */
 	UT_hash_handle hh;
 	size_t count;
 	struct pod endpoint[]; /* on this node */
@@ -204,8 +205,13 @@ static struct kube_placement read_placement(const json_t *endpoints)
 static void read_slice_ports(struct kube_slice *s, const json_t *ports)
 {
 	s->are_ports_known = ports && json_array_size(ports) <= MODEL_PORTS_MAX;
-	for (size_t i = 0; s->are_ports_known && i < json_array_size(ports); i++)
-		s->port_id[s->port_count++] = kube_port_id(json_array_get(ports, i));
+	for (size_t i = 0; s->are_ports_known && i < json_array_size(ports); i++) {
+		const json_t *port = json_array_get(ports, i);
+
+		s->port_id[s->port_count++] = kube_port_id(port);
+		if (!strcmp(kube_text(port, "protocol", NULL), "UDP"))
+			s->udp_port[i] = (uint16_t)kube_number(port, "port", UINT16_MAX);
+	}
 }
 
 static int put_slice(struct kube_cluster *c, const json_t *object, bool is_deleted, struct err *e)
@@ -306,16 +312,31 @@ static int compare_endpoints(const void *x, const void *y)
 	return strcmp(a->of->service.key, b->of->service.key) ?: memcmp(&a->addr, &b->addr, sizeof(a->addr)) ?: b->readiness - a->readiness;
 }
 
-/* A bit for each of the Service's ports that the slice has. */
-static uint32_t ports_of(const struct kube_slice *s, const struct kube_service *service)
+/* Records which of the Service's ports the slice of a ready pod has. */
+static void add_ports(struct kube_pods *p, const struct kube_slice *s,
+		      const struct kube_service *service)
 {
-	uint32_t ports = s->are_ports_known ? 0 : UINT32_MAX;
+	if (!s->are_ports_known)
+		p->ports = UINT32_MAX;
+	for (size_t i = 0; i < s->port_count; i++) {
+		for (size_t k = 0; k < MODEL_PORTS_MAX; k++) {
+			if (s->port_id[i] != service->port_id[k])
+				continue;
+			p->ports |= 1U << k;
+			p->list.udp_port[k] = s->udp_port[i];
+		}
+	}
+}
 
-	for (size_t i = 0; i < s->port_count; i++)
-		for (size_t k = 0; k < MODEL_PORTS_MAX; k++)
-			if (s->port_id[i] == service->port_id[k])
-				ports |= 1U << k;
-	return ports;
+static void add_pod(struct kube_pods *p, const struct pod *pod)
+{
+	p->all++;
+	p->ready += pod->readiness == READY;
+	p->serving += pod->readiness == SERVING;
+	if (p->all > CONTAINER_PODS_MAX)
+		return;
+	p->list.addr[p->list.count] = pod->addr;
+	p->list.is_ready[p->list.count++] = pod->readiness == READY;
 }
 
 static void update_placements(struct kube_cluster *c)
@@ -347,27 +368,26 @@ void kube_cluster_count(struct kube_cluster *c)
 		return;
 	for (const struct kube_slice *s = c->slices; s; s = s->hh.next) {
 		struct kube_known *of = s->count ? kube_cluster_find(c, s->service) : NULL;
-		uint32_t ports = of ? ports_of(s, &of->service) : 0;
 
 		for (size_t i = 0; of && i < s->count; i++)
-			all[count++] = (struct pod){s->endpoint[i].addr, s->endpoint[i].readiness,
-						    ports, of};
+			all[count++] =
+				(struct pod){s->endpoint[i].addr, s->endpoint[i].readiness, s, of};
 	}
 	qsort(all, count, sizeof(*all), compare_endpoints);
 	for (struct kube_known *k = c->services; k; k = k->hh.next)
 		for (struct kube_pods *p = k->pods; p < k->pods + KUBE_FAMILIES; p++)
-			p->all = p->ready = p->serving = p->ports = 0;
+			*p = (struct kube_pods){.is_confirmed = p->is_confirmed,
+						.ready_ms = p->ready_ms,
+						.asked_ms = p->asked_ms};
 	for (const struct pod *at = all; at < all + count; at++) {
 		struct kube_pods *p = &at->of->pods[!ip_is_v4(&at->addr)];
 
 		if (at->readiness == READY)
-			p->ports |= at->ports;
+			add_ports(p, at->slice, &at->of->service);
 		if (at > all && at[-1].of == at->of && ip_equal(&at[-1].addr, &at->addr))
 			continue;
 		at->of->is_vacant = false;
-		p->all++;
-		p->ready += at->readiness == READY;
-		p->serving += at->readiness == SERVING;
+		add_pod(p, at);
 	}
 	for (struct kube_known *k = c->services; k; k = k->hh.next)
 		for (struct kube_pods *p = k->pods; p < k->pods + KUBE_FAMILIES; p++)
@@ -427,6 +447,15 @@ static void fill_entry(struct container_entry *en, const struct kube_pods *p)
 	en->is_waiting = !p->is_confirmed;
 }
 
+/* With the policy Cluster, the datagrams also go to the pods of other nodes. */
+static bool lists_udp_pods(const struct kube_service *s, const struct kube_pods *p)
+{
+	for (size_t i = 0; i < MODEL_PORTS_MAX; i++)
+		if (p->list.udp_port[i])
+			return s->health_port && p->list.count == p->all;
+	return false;
+}
+
 static bool has_ingress(const struct kube_status *status, size_t family)
 {
 	for (size_t i = 0; i < status->ingress_count; i++)
@@ -481,6 +510,8 @@ static int add_backends(struct listing *l, const struct kube_known *k, size_t fa
 		en->addr[family] = *address;
 		en->is_kept |= !has_ingress(&k->wanted.status, family);
 		fill_entry(en, &k->pods[family]);
+		if (lists_udp_pods(&k->service, &k->pods[family]))
+			en->pods = k->pods[family].list;
 	}
 	return 0;
 }

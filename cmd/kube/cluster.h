@@ -18,8 +18,9 @@ enum kube_kind { KUBE_SERVICES, KUBE_SLICES, KUBE_KINDS };
 /* A Service's endpoints on this node, in one family. */
 struct kube_pods {
 	uint32_t all, ready, serving; /* serving: they are terminating, but still answer */
-	uint32_t ports;	   /* a bit for each of the Service's ports that a ready one has */
-	bool is_confirmed; /* kube-proxy has served the ready ones */
+	uint32_t ports; /* a bit for each of the Service's ports that a ready one has */
+	struct container_pods list;
+	bool is_confirmed;	     /* kube-proxy has served the ready ones */
 	uint64_t ready_ms, asked_ms; /* while it has not: since when, and its last refusal */
 };
 

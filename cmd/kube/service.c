@@ -48,8 +48,7 @@ uint32_t kube_port_id(const json_t *port)
 	return hash32(name, strlen(name));
 }
 
-/* 0 if the number is missing or out of range. */
-static uint64_t number(const json_t *object, const char *key, double max)
+uint64_t kube_number(const json_t *object, const char *key, double max)
 {
 	double n = json_number_value(json_object_get(object, key));
 
@@ -89,8 +88,8 @@ static void read_ports(struct kube_service *s, const json_t *ports)
 		struct model_port_pair *p = &s->ports.pair[i];
 
 		s->port_id[i] = kube_port_id(port);
-		p->from = (uint16_t)number(port, "port", UINT16_MAX);
-		p->to = (uint16_t)number(port, "nodePort", UINT16_MAX);
+		p->from = (uint16_t)kube_number(port, "port", UINT16_MAX);
+		p->to = (uint16_t)kube_number(port, "nodePort", UINT16_MAX);
 		p->l4_proto = strcmp(protocol, "UDP") ? IPPROTO_TCP : IPPROTO_UDP;
 		if (protocol[0] && p->l4_proto == IPPROTO_TCP && strcmp(protocol, "TCP") != 0)
 			refuse(s, "UnsupportedPorts",
@@ -139,7 +138,7 @@ static void read_spec(struct kube_service *s, const json_t *spec, const json_t *
 	s->has_family[0] |= !json_array_size(families);
 	s->wants_affinity = !strcmp(kube_text(spec, "sessionAffinity", NULL), "ClientIP");
 	if (!strcmp(kube_text(spec, "externalTrafficPolicy", NULL), "Local"))
-		s->health_port = (uint16_t)number(spec, "healthCheckNodePort", UINT16_MAX);
+		s->health_port = (uint16_t)kube_number(spec, "healthCheckNodePort", UINT16_MAX);
 }
 
 /* ---- annotations, which have the names and values of container labels */

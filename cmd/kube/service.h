@@ -56,6 +56,8 @@ struct kube_service {
 bool kube_key(const char *namespace, const char *name, char ret_key[KUBE_KEY_MAX]);
 /* The text at a path of keys, which ends with NULL. "" if there is none. */
 const char *kube_text(const json_t *object, ...) __attribute__((sentinel));
+/* 0 if the number is missing or out of range. */
+uint64_t kube_number(const json_t *object, const char *key, double max);
 /* A hash of the name that a port has both in its Service and in the EndpointSlices. */
 uint32_t kube_port_id(const json_t *port);
 

@@ -11,7 +11,7 @@
 
 #define REPORT_FIELDS 4
 #define KUBERNETES "kubernetes"
-#define POD_FIELDS ((size_t)2) /* precede the others in an entry from Kubernetes */
+#define POD_FIELDS ((size_t)3) /* precede the others in an entry from Kubernetes */
 #define FIXED_FIELDS                                                                               \
 	17 /* of an entry; its limits and switches follow in the order of their table */
 #define ENTRY_FIELDS                                                                               \
@@ -45,6 +45,20 @@ static void pack_bool(msgpack_packer *pk, bool value)
 		msgpack_pack_false(pk);
 }
 
+/* The array is empty, or has the UDP ports and then each pod's address and readiness. */
+static void pack_pods(msgpack_packer *pk, const struct container_pods *pods)
+{
+	size_t port_count = pods->count ? MODEL_PORTS_MAX : 0;
+
+	msgpack_pack_array(pk, port_count + 2 * (size_t)pods->count);
+	for (size_t i = 0; i < port_count; i++)
+		msgpack_pack_uint16(pk, pods->udp_port[i]);
+	for (size_t i = 0; i < pods->count; i++) {
+		msgpack_pack_bin_with_body(pk, pods->addr[i].b, sizeof(pods->addr[i].b));
+		pack_bool(pk, pods->is_ready[i]);
+	}
+}
+
 static void pack_entry(msgpack_packer *pk, const struct container_entry *en, bool is_kubernetes)
 {
 	char check[MODEL_CHECK_TEXT_MAX];
@@ -54,6 +68,7 @@ static void pack_entry(msgpack_packer *pk, const struct container_entry *en, boo
 	if (is_kubernetes) {
 		pack_bool(pk, en->settings.intake.is_terminating);
 		pack_bool(pk, en->has_no_pods);
+		pack_pods(pk, &en->pods);
 	}
 	pack_text(pk, en->container.name);
 	msgpack_pack_uint8(pk, en->container.health);
@@ -142,6 +157,27 @@ static int read_appended(struct mp_reader *r, size_t count, struct model_backend
 	return count ? -EBADMSG : 0;
 }
 
+static int read_pods(struct mp_reader *r, struct container_pods *pods)
+{
+	size_t fields;
+
+	if (mp_read_array(r, MODEL_PORTS_MAX + 2 * CONTAINER_PODS_MAX, &fields))
+		return -EBADMSG;
+	if (!fields)
+		return 0;
+	if (fields <= MODEL_PORTS_MAX || (fields - MODEL_PORTS_MAX) % 2)
+		return -EBADMSG;
+	for (size_t i = 0; i < MODEL_PORTS_MAX; i++)
+		if (model_read_u16(r, UINT16_MAX, &pods->udp_port[i]))
+			return -EBADMSG;
+	pods->count = (uint16_t)((fields - MODEL_PORTS_MAX) / 2);
+	for (size_t i = 0; i < pods->count; i++)
+		if (mp_read_bytes(r, pods->addr[i].b, sizeof(pods->addr[i].b)) ||
+		    mp_read_bool(r, &pods->is_ready[i]))
+			return -EBADMSG;
+	return 0;
+}
+
 static int read_entry(struct mp_reader *r, struct container_entry *en, bool is_kubernetes)
 {
 	char check[MODEL_CHECK_TEXT_MAX];
@@ -152,6 +188,7 @@ static int read_entry(struct mp_reader *r, struct container_entry *en, bool is_k
 	    fields < ENTRY_FIELDS + POD_FIELDS * is_kubernetes ||
 	    (is_kubernetes && mp_read_bool(r, &en->settings.intake.is_terminating)) ||
 	    (is_kubernetes && mp_read_bool(r, &en->has_no_pods)) ||
+	    (is_kubernetes && read_pods(r, &en->pods)) ||
 	    read_printable(r, en->container.name, sizeof(en->container.name)) ||
 	    model_read_u8(r, MODEL_CONTAINER_STARTING, &en->container.health) ||
 	    mp_read_bool(r, &en->container.is_stopping) ||

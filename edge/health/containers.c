@@ -358,7 +358,7 @@ struct container containers_find(const struct containers *c, const struct ip_add
 					  v->has_exited,
 					  v->nsid};
 
-		if ((v->master_ifindex != ifindex && v->ifindex != ifindex) ||
+		if ((ifindex && v->master_ifindex != ifindex && v->ifindex != ifindex) ||
 		    !ip_is_among(addr, v->addresses.addr, v->addresses.count))
 			continue;
 		if (preferred_id && found.id == preferred_id && !found.has_exited)

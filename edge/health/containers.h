@@ -52,8 +52,8 @@ enum containers_depth {
 bool containers_read(struct containers *c, enum containers_depth depth);
 void containers_link_deleted(struct containers *c, uint32_t ifindex);
 
-/* The namespace that has the address behind this bridge or veth device. Of several, it is the running container with preferred_id,
- * or else the one with the newest link. */
+/* The namespace that has the address behind this bridge or veth device, or behind any if ifindex is 0. Of several, it is the running
+ * container with preferred_id, or else the one with the newest link. */
 struct container containers_find(const struct containers *c, const struct ip_addr *addr,
 				 uint32_t ifindex, uint64_t preferred_id);
 

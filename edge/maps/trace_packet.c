@@ -36,12 +36,14 @@ static uint16_t csum_be(uint32_t sum)
 
 static size_t put_ip(const struct trace_flow *f, uint8_t *at, size_t l4_bytes)
 {
+	uint8_t ttl = f->is_undeliverable ? (uint8_t)(1 + f->router_count) : TTL;
+
 	if (ip_is_v4(&f->dst)) {
 		struct iphdr ip = {.version = 4,
 				   .ihl = 5,
 				   .tot_len = htons((uint16_t)(sizeof(ip) + l4_bytes)),
 				   .frag_off = htons(IP_DF),
-				   .ttl = f->is_undeliverable ? 1 : TTL,
+				   .ttl = ttl,
 				   .protocol = f->l4_proto};
 
 		memcpy(&ip.saddr, f->src.b + 12, 4);
@@ -55,7 +57,7 @@ static size_t put_ip(const struct trace_flow *f, uint8_t *at, size_t l4_bytes)
 	ip6.ip6_flow = htonl(6u << 28);
 	ip6.ip6_plen = htons((uint16_t)l4_bytes);
 	ip6.ip6_nxt = f->l4_proto;
-	ip6.ip6_hlim = f->is_undeliverable ? 1 : TTL;
+	ip6.ip6_hlim = ttl;
 	memcpy(&ip6.ip6_src, f->src.b, 16);
 	memcpy(&ip6.ip6_dst, f->dst.b, 16);
 	memcpy(at, &ip6, sizeof(ip6));

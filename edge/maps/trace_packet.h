@@ -33,6 +33,7 @@ struct trace_flow {
 	/* UDP: the datagram passes a firewall, but no socket receives it and no router forwards it. Its checksum is right for the
 	 * length in the IP header, which netfilter uses, and wrong for the shorter length in the UDP header. */
 	bool is_undeliverable;
+	uint8_t router_count; /* so many routers forward such a datagram nevertheless */
 };
 /* An Ethernet frame. -EMSGSIZE: the data do not fit. */
 int trace_build(const struct trace_flow *f, uint8_t ret_frame[TRACE_FRAME_MAX], size_t *ret_bytes);

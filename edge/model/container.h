@@ -9,6 +9,7 @@
 #include "edge/model/settings.h"
 
 #define CONTAINER_ENTRIES_MAX 8192 /* in one report; half of a node's backend slots */
+#define CONTAINER_PODS_MAX 16	   /* of one Service on a node; each takes 0.3 ms to inspect */
 #define CONTAINER_SOCKET_MAX 108
 #define CONTAINER_TEXT_MAX 200
 #define CONTAINER_REPORT_MS 5000 /* edgelabels repeats its report at least this often */
@@ -26,6 +27,14 @@ static inline const char *container_kind(const char *name)
 	return strchr(name, '/') ? "Kubernetes Service" : "container";
 }
 
+/* The pods that get all datagrams of a Service's node ports. The list is empty if they are unknown or too many. */
+struct container_pods {
+	struct ip_addr addr[CONTAINER_PODS_MAX];
+	bool is_ready[CONTAINER_PODS_MAX];
+	uint16_t udp_port[MODEL_PORTS_MAX]; /* in the pods, for each pair of the port map; or 0 */
+	uint16_t count;
+};
+
 /* One service that a container asks to join. An entry without a service only carries a problem, or is_kept. */
 struct container_entry {
 	struct model_container container; /* edged fills in `engine` */
@@ -39,6 +48,7 @@ struct container_entry {
 	struct ip_addr addr[2]; /* IPv4 and IPv6; zero = none, model_placeholder = the host's */
 	uint16_t port;		/* 0 = it is portless */
 	struct model_port_map port_map;
+	struct container_pods pods;
 	struct model_backend settings; /* only those that labels can set */
 };
 

@@ -13,7 +13,7 @@ import time
 import choices
 import plan
 from clients import Holder
-from faults import APP, FAULTS, PORT
+from faults import FAULTS, PORT
 from mesh import EDGE, HOME, ROUTER, WAIT_S, Failure, sleep_until, wait_until
 from mesh_faults import MESH_FAULTS
 from observer import concerns
@@ -29,12 +29,7 @@ COMPARED_S = 30
 SURVEYED_HOSTS = range(100, 160)
 DISTANT_HOSTS = range(250, 254)
 NEW_MACHINES = "ephemeral-replaced|ephemeral-vanished"
-COUNT_NOISE = nft(
-    APP,
-    "prerouting",
-    "{nft_ip} saddr {noise} th dport {port}-{last_port} counter",
-    table="noise{port}",
-)
+COUNT_NOISE = "{nft_ip} saddr {noise} th dport {port}-{last_port} counter"
 
 
 class Case:
@@ -198,6 +193,7 @@ class Case:
 
     def expect_harm(self):
         self.choose_victims()
+        self.held = collections.Counter(holder.server for holder in self.holders)
         self.calm_until = self.began = time.monotonic()
         if self.fault.outage_s and not (
             self.fault.spares and self.has(self.fault.spares)
@@ -222,7 +218,9 @@ class Case:
             )
             (victim,) = self.victims
             victim.words["noise"] = f"{self.noise.sources[0]}-{self.noise.sources[-1]}"
-            self.damage.enter_context(COUNT_NOISE(victim))
+            space = self.fault.noise_reaches
+            counter = nft(space, "prerouting", COUNT_NOISE, table="noise{port}")
+            self.damage.enter_context(counter(victim))
         self.began = time.monotonic()
         if self.fault.script:
             self.fault.script([self.service], self.began + self.mesh.preset.fault_s)
@@ -246,7 +244,8 @@ class Case:
             self.noise.is_running = False
             wait_until(lambda: not self.noise.open)
             (victim,) = self.victims
-            rules = victim.shell(APP, "nft list table inet noise{port}")
+            space = self.fault.noise_reaches
+            rules = victim.shell(space, "nft list table inet noise{port}")
             self.noise_packets = int(re.search(r"packets (\d+)", rules)[1])
         for stream in self.side_streams:
             stream.is_running = False

@@ -103,6 +103,8 @@ choice("traffic", "vip", "own", {"shared": "origin=home"})
 # No annotation has these options.
 KUBERNETES = "old=none check!=exec quic-id=default watch=default"
 choice("traffic", "place", "host container proxy", {"kubernetes": KUBERNETES})
+# Whether edged can inspect the pods, as with the chart's value hostPID.
+choice("traffic", "pods", "hidden", {"visible": "place=kubernetes protocol=udp"})
 # The number of backends in the clients' region, and the other regions with one.
 choice("traffic", "near", "2 1 3", {"0": "far!=none"})
 choice("traffic", "far", "all none", {"all": "regions!=1", "last": "regions=3|4"})

@@ -71,6 +71,7 @@ class Fault:
     has_container_id: bool = False  # Its control group has the name that Docker gives.
     request_bytes: int = 32
     noise: dict = None  # The arguments of Service.stream() for additional traffic.
+    noise_reaches: str = APP
     pauses_clients: bool = False
     script: object = None  # A function that disturbs services until a given time.
     group: str = ""  # Only faults of the mesh have one.
@@ -438,3 +439,12 @@ for verb in "drop", "reject":
     if verb == "drop":
         rule = on_all_backends(rule, "place=kubernetes protocol=udp check!=request")
     calm(f"allow-list-{verb}", STRANGERS, rule, needs="origin=home")
+# A NetworkPolicy drops packets on the node, where the pod's counters do not show them.
+POLICY = nft(NODE, "forward", f"{NOT_ALLOWED} drop")
+calm(
+    "network-policy",
+    STRANGERS,
+    on_all_backends(POLICY, "place=kubernetes"),
+    needs="place=kubernetes origin=home",
+    noise_reaches=NODE,
+)

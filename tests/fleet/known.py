@@ -92,9 +92,9 @@ OF_LAST_RELEASE = [
 ]
 OF_THIS_RELEASE = [
     Known(
-        "only a check or a readiness probe notices that a pod loses one-way datagrams",
+        "without hostPID or a check, no node can see that a pod loses one-way datagrams",
         "promise 1[57]: ",
-        lambda case: case.has("place=kubernetes app=one-way check=default")
+        lambda case: case.has("place=kubernetes pods=hidden app=one-way check=default")
         and not (case.fault.group or case.fault.hits_all)
         and not case.has("fault=app-killed|app-quits second=none|app-killed|drain"),
     ),

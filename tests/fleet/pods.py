@@ -61,24 +61,34 @@ class Pod:
         metadata = self.identity | dict(
             labels={"kubernetes.io/service-name": self.name}
         )
-        self._send("endpointslices", "MODIFIED", metadata, endpoints=[endpoint])
+        fields = dict(endpoints=[endpoint])
+        # The lab shares its processes, so only a slice without ports can hide a pod.
+        if self.service.has("pods=visible"):
+            fields["ports"] = [p | dict(port=p["nodePort"]) for p in self._ports()]
+        self._send("endpointslices", "MODIFIED", metadata, **fields)
+
+    def _ports(self):
+        offset = self.backend.port - self.service.port
+        for protocol, (port,) in map(self.service.parse, self.service.declared):
+            yield dict(
+                name=f"{protocol}-{port}",
+                protocol=protocol.upper(),
+                port=port,
+                nodePort=port + offset,
+            )
 
     def publish(self, options):
         """The options are those of `backend add`, each as a list of words."""
         annotations = {"edge.service": self.service.name}
         for option, *value in options:
             annotations[f"edge.{option[2:].replace('-', '_')}"] = (*value, "yes")[0]
-        offset = self.backend.port - self.service.port
         spec = dict(
             type="LoadBalancer",
             loadBalancerClass="edge",
             externalTrafficPolicy="Local",
             healthCheckNodePort=self.health_port,
             ipFamilies=[f"IPv{self.service.case['family']}"],
-            ports=[
-                dict(protocol=protocol.upper(), port=port, nodePort=port + offset)
-                for protocol, (port,) in map(self.service.parse, self.service.declared)
-            ],
+            ports=list(self._ports()),
         )
         metadata = self.identity | dict(uid=self.name, annotations=annotations)
         self._send("services", "ADDED", metadata, spec=spec)

@@ -14,6 +14,7 @@
 #include "edge/maps/passive_signals.h"
 #include "edge/maps/path_prober.h"
 #include "edge/maps/writer.h"
+#include "edge/model/container.h"
 #include "edge/model/outcomes.h"
 #include "edge/verdict/health.h"
 #include "edge/verdict/load.h"
@@ -47,6 +48,7 @@ struct own_backend {
 	struct check_result checked; /* the check's latest report */
 	struct watch *watch;
 	struct node_port_tie *tie; /* node_ports.c; or NULL */
+	struct own_pods *pods;	   /* pods.c; or NULL */
 	bool are_ports_doubted;	   /* node_ports.c: kube-proxy may have given them away */
 	uint64_t no_pods_ms;	   /* since when its Service has no pod here; or 0 */
 	bool is_vacant;		   /* a count after that time has found no connection */
@@ -142,7 +144,7 @@ struct backends_state {
 	} ways;
 	struct agent_ties { /* ties.c */
 		struct containers *containers;
-		bool is_needed; /* a backend has been behind a bridge */
+		bool is_needed; /* a backend has been behind a bridge, or has had UDP pods */
 		uint64_t read_ms[CONTAINERS_DEPTHS];
 		bool is_save_due; /* a backend's record may lack its container */
 		bool is_map_due;
@@ -187,6 +189,9 @@ void agent_node_ports_untie(struct own_backend *o);
 void agent_node_ports_reported(struct agent *a, bool is_listed);
 void agent_node_ports_tick(struct agent *a); /* every SIGNAL_TICK_MS */
 void agent_node_ports_close(struct agent *a);
+
+/* ---- pods.c: call this with each report of edgekube */
+void agent_pods_set(struct own_backend *o, const struct container_pods *list);
 
 /* ---- lifecycle.c */
 /* Takes the token, finds the way, starts the check. -EEXIST: its token's slot is taken. */

@@ -28,6 +28,21 @@
 
 /* ---- the kernel's view */
 
+static bool is_answer_due(const struct own_port *p)
+{
+	return p->record.l4_proto == IPPROTO_TCP || p->is_checked;
+}
+
+static bool may_be_one_way(const struct own_port *p)
+{
+	return !is_answer_due(p) && !p->record.past.answered_ms && !p->record.sibling.has_served;
+}
+
+static bool is_guest(const struct own_backend *o, const struct own_port *p)
+{
+	return o->way.ifindex || p->sees_pods;
+}
+
 static bool query_of(const struct own_backend *o, const struct own_port *p,
 		     struct listener_query *ret_query)
 {
@@ -74,6 +89,10 @@ static enum verdict_socket inspect(const struct own_backend *o, struct own_port 
 	struct listener_query q;
 
 	*l = (struct listener){0};
+	/* Pods come and go, so the port does not count as visible. */
+	p->sees_pods = may_be_one_way(p) && agent_pods_inspect(o, p->record.port, l);
+	if (p->sees_pods)
+		return VERDICT_SOCKET_FOUND;
 	if (o->model.proxy[0]) /* edgeproxy uses ordinary sockets */
 		p->record.past.visibility = VERDICT_VISIBLE;
 	if (!query_of(o, p, &q) || listener_inspect(&q, l))
@@ -174,11 +193,6 @@ int agent_path_udp_request(const struct own_backend *o, const struct own_port *p
 	return p->is_checked ? check_datagram(&o->model.check, ret_data) : -1;
 }
 
-static bool is_answer_due(const struct own_port *p)
-{
-	return p->record.l4_proto == IPPROTO_TCP || p->is_checked;
-}
-
 /* Arrival probes have one source port, so connection tracking can take them past a new NAT rule. A probe from a new port meets it. */
 static bool seeks_nat_rule(const struct own_port *p)
 {
@@ -192,7 +206,7 @@ static bool tests_guest_firewall(const struct own_backend *o, const struct own_p
 {
 	const struct verdict_past *past = &p->record.past;
 
-	return o->way.ifindex && !is_answer_due(p) && !past->answered_ms &&
+	return is_guest(o, p) && !is_answer_due(p) && !past->answered_ms &&
 	       past->stop == FAULT_BLOCKED && p->exam->socket == VERDICT_SOCKET_FOUND;
 }
 
@@ -223,6 +237,7 @@ static void send_probe(struct own_backend *o, const struct own_port *p,
 	via = agent_path_carrier(o->agent, vip);
 	if (seeks_nat_rule(p) || (tests_guest_firewall(o, p) && x->sent <= x->client_count)) {
 		packet.is_undeliverable = true;
+		packet.router_count = p->sees_pods; /* the node routes the packets of its pods */
 		(void)path_prober_send(&b->prober, b->mapw, via, o->model.token, &packet);
 		return;
 	}
@@ -234,7 +249,7 @@ static void send_probe(struct own_backend *o, const struct own_port *p,
 		packet.sport =
 			0; /* an ICMP error about the arrival probe would count as the answer */
 	}
-	if (packet.l4_proto == IPPROTO_UDP && !o->way.ifindex && x->socket == VERDICT_SOCKET_FOUND)
+	if (packet.l4_proto == IPPROTO_UDP && !is_guest(o, p) && x->socket == VERDICT_SOCKET_FOUND)
 		(void)path_prober_send_arrival(&b->prober, b->mapw, via, o->model.token, &packet);
 }
 
@@ -277,7 +292,7 @@ static void note_counters(const struct own_backend *o, struct own_port *p, const
 	if (p->record.l4_proto != IPPROTO_UDP)
 		return;
 	p->counters = (struct port_counters){now_ms, l->udp_received, l->udp_sent, l->send_errors};
-	if (!o->way.ifindex)
+	if (!is_guest(o, p))
 		verdict_note_send_errors(&p->record, (int64_t)errors, was.at_ms, now_ms);
 	else if (!p->is_checked && !does_other_port_reply(o, p, now_ms))
 		verdict_note_guest_datagrams(&p->record, l->udp_received - was.udp_received,
@@ -344,13 +359,28 @@ static void exam_stop(struct own_backend *o, struct own_port *p, bool may_be_ope
 static struct verdict_exam socket_facts(const struct own_backend *o, struct own_port *p,
 					struct listener *l)
 {
-	struct verdict_exam facts = {.socket = inspect(o, p, l),
-				     .is_guest = o->way.ifindex != 0,
-				     .is_answer_due = is_answer_due(p)};
+	struct verdict_exam facts = {.socket = inspect(o, p, l), .is_answer_due = is_answer_due(p)};
 
+	facts.is_guest = is_guest(o, p);
 	facts.is_backend_deaf =
 		facts.socket >= VERDICT_SOCKET_NONE && !p->record.is_required && is_deaf(o);
 	return facts;
+}
+
+/* A NetworkPolicy drops packets before a pod can count them, so all datagrams that the pods have missed count as filtered. */
+static uint64_t count_filtered(const struct own_port *p, const struct listener *before,
+			       const struct listener *after)
+{
+	const uint32_t *sign = p->record.round.sign;
+	int64_t filtered = (int64_t)(after->ip_received - before->ip_received -
+				     (after->ip_delivered - before->ip_delivered));
+	uint64_t arrived = after->udp_received - before->udp_received + after->udp_corrupt -
+			   before->udp_corrupt;
+	int64_t missed = (int64_t)(sign[DP_SIGN_REQUEST] + sign[DP_SIGN_PROBE_SENT] - arrived);
+
+	if (p->sees_pods && !after->queued)
+		filtered = MAX(filtered, missed);
+	return (uint64_t)MAX(filtered, 0);
 }
 
 static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
@@ -381,8 +411,7 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	facts.drops = l.drops - MIN(l.drops, before->drops);
 	if (facts.is_guest && r->l4_proto == IPPROTO_TCP)
 		facts.drops = l.listen_drops - before->listen_drops;
-	facts.filtered = (uint64_t)MAX(0, (int64_t)(l.ip_received - before->ip_received -
-						    (l.ip_delivered - before->ip_delivered)));
+	facts.filtered = count_filtered(p, before, &l);
 	facts.udp_received = l.udp_received - before->udp_received;
 	facts.udp_sent = l.udp_sent - before->udp_sent;
 	facts.flood_drops = l.flood_drops - before->flood_drops;
@@ -506,7 +535,7 @@ void agent_exam_idle(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	    verdict_port_is_serving(r, now_ms))
 		return;
 	facts.socket = inspect(o, p, &l);
-	if (facts.socket == VERDICT_SOCKET_FOUND && o->way.ifindex)
+	if (facts.socket == VERDICT_SOCKET_FOUND && is_guest(o, p))
 		note_counters(o, p, &l, now_ms);
 	found = verdict_refusal(r, &facts, &(struct ip_addr){0});
 	p->was_closed = found.is_certain && r->past.visibility == VERDICT_VISIBLE;

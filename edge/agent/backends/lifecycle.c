@@ -71,6 +71,7 @@ static void own_free(struct agent *a, struct own_backend *o)
 	HASH_DEL(a->backends->own_by_key, o);
 	a->backends->own_count--;
 	agent_ports_free(o);
+	free(o->pods);
 	free(o->seen);
 	free(o->outcomes);
 	free(o->file);

@@ -17,6 +17,7 @@ struct own_port {
 	bool is_checked;	  /* record.port is the health check's port */
 	bool is_target_dead;	  /* of a proxied range, whose ports still accept clients */
 	bool is_target_untried;	  /* of a proxied UDP port: its target has taken no datagram */
+	bool sees_pods;		  /* the latest inspection has found the socket in the pods */
 	bool was_closed;	  /* at the previous agent_exam_idle() */
 	enum fault reported;	  /* the fault that the backend's health has taken into account */
 	bool wanted_candidate;	  /* likewise, verdict_wants_candidate() */
@@ -58,6 +59,11 @@ void agent_ports_free(struct own_backend *o);
 struct ip_addr agent_port_sampled(const struct own_backend *o, const struct own_port *p,
 				  const struct dp_sample *s);
 enum dp_sample_kind agent_port_sample_kind(const struct own_port *p);
+
+/* ---- pods.c */
+/* Sums the queues and counters of the pods behind a UDP node port. False: a ready pod is invisible, or none has the socket. */
+bool agent_pods_inspect(const struct own_backend *o, uint16_t node_port,
+			struct listener *ret_listener);
 
 /* ---- examine.c */
 /* The service's VIP of the backend's family, or NULL. */

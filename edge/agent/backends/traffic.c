@@ -31,7 +31,7 @@ static uint32_t dropped_answers(const struct own_backend *o, const struct own_po
 {
 	uint32_t refused = fault_is_refusal(p->record.fault) ? t->sign[DP_SIGN_PROBE_REFUSED] : 0;
 
-	if (o->way.ifindex)
+	if (o->way.ifindex || p->sees_pods)
 		return 0;
 	/* The host only forwards a pod's answers. Without a check, it answers a datagram itself, with "time exceeded". */
 	if (model_is_node_port(&o->model.port_map))

@@ -237,6 +237,7 @@ static void update_node_ports(struct sync *s, struct own_backend *o,
 		return;
 	s->result.is_lingering[en - s->entries] = en->has_no_pods;
 	s->is_wanted[DP_TOKEN_SLOT(before.token)] = true;
+	agent_pods_set(o, &en->pods);
 	b.port_map = declared->port_map;
 	memcpy(b.watch, declared->watch, sizeof(b.watch));
 	b.container.is_stopping = pods->container.is_stopping;

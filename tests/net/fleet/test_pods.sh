@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# The fleet trial with faults behind Kubernetes node ports, where a worker sees no socket.
+# The fleet trial with faults behind Kubernetes node ports, where a worker normally sees no socket.
 # Alone: it measures how soon clients are served again
 # Long: each fault lasts 16 s
 faults=(
@@ -18,6 +18,8 @@ faults=(
 	'calm-only-protocol-scan,protocol=udp'
 	calm-only-allow-list-drop
 	'calm-allow-list-reject,protocol=udp,app=one-way'
+	{input-drop-one-port,'bridge-drop,family=6',calm-only-network-policy},protocol=udp,app=one-way,pods=visible
+	'calm-only-network-policy,protocol=udp,pods=visible'
 )
 # The pods' refusals must not hide the send errors of an application on their host.
 neighbours='fault=postrouting-drop,protocol=udp,check=request place=kubernetes,fault=app-quits,scope=region,far=none'

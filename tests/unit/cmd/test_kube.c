@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #include "cmd/kube/cluster.h"
+#include "cmd/rpc/containers.h"
 #include "edge/model/ports.h"
 
 #define COUNT(rows) (sizeof(rows) / sizeof((rows)[0]))
@@ -393,6 +394,55 @@ static void test_ports_when_one_number_has_two_protocols_then_each_has_its_node_
 	kube_cluster_free(&c);
 }
 
+/* What edged reads for a Service with so many pods. The first pod is not ready. */
+static struct container_pods sent_pods(const char *policy, int count)
+{
+	struct container_entry en;
+	struct container_report report = {.is_kubernetes = true, .entry = &en, .count = 1};
+	struct kube_cluster c;
+	msgpack_sbuffer packed = {0};
+	char spec[256];
+
+	snprintf(spec, sizeof(spec),
+		 ",'externalTrafficPolicy':'%s','ports':[{'name':'t','port':53,'nodePort':30002},"
+		 "{'name':'u','port':53,'nodePort':30001,'protocol':'UDP'}]",
+		 policy);
+	c = begin(",'name':'dns'", spec);
+	for (int i = 1; i <= count; i++)
+		put(&c, KUBE_SLICES,
+		    parse("{'metadata':{'namespace':'shop','name':'s%d','labels':{"
+			  "'kubernetes.io/service-name':'dns'}},'endpoints':[{'nodeName':'here',"
+			  "'addresses':['10.244.0.%d'],'conditions':{'ready':%s}}],'ports':["
+			  "{'name':'u','port':5353,'protocol':'UDP'},{'name':'t','port':8053}]}",
+			  i, i, i > 1 ? "true" : "false"));
+	en = reported(&c);
+	ctl_containers_pack(&report, &packed);
+	assert_int_equal(ctl_containers_read((uint8_t *)packed.data, packed.size, &report, NULL),
+			 0);
+	en = report.entry[0];
+	free(report.entry);
+	msgpack_sbuffer_destroy(&packed);
+	kube_cluster_free(&c);
+	return en.pods;
+}
+
+static void test_pods_when_they_get_all_datagrams_then_edged_learns_their_sockets(void **state)
+{
+	const struct container_pods pods = sent_pods("Local", 2);
+	char text[IP_TEXT_MAX];
+
+	(void)state;
+	assert_int_equal(pods.count, 2);
+	assert_string_equal(ip_text(&pods.addr[1], text), "10.244.0.2");
+	assert_false(pods.is_ready[0]);
+	assert_true(pods.is_ready[1]);
+	assert_int_equal(pods.udp_port[0], 0);
+	assert_int_equal(pods.udp_port[1], 5353);
+	assert_int_equal(sent_pods("Local", CONTAINER_PODS_MAX).count, CONTAINER_PODS_MAX);
+	assert_int_equal(sent_pods("Local", CONTAINER_PODS_MAX + 1).count, 0);
+	assert_int_equal(sent_pods("Cluster", 2).count, 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -404,6 +454,8 @@ int main(void)
 		cmocka_unit_test(test_pods_when_kube_proxy_keeps_refusing_then_a_problem),
 		cmocka_unit_test(test_pods_when_they_lack_a_published_port_then_a_problem),
 		cmocka_unit_test(test_pods_when_the_last_leaves_then_reported_until_vacant),
+		cmocka_unit_test(
+			test_pods_when_they_get_all_datagrams_then_edged_learns_their_sockets),
 		cmocka_unit_test(test_list_when_it_ends_then_what_it_lacks_is_gone),
 		cmocka_unit_test(
 			test_ports_when_one_number_has_two_protocols_then_each_has_its_node_port),

@@ -32,6 +32,9 @@ spec:
         checksum/token: {{ sha256sum .Values.token | trunc 16 | quote }}
     spec:
       {{- include "edge.nodePod" . | nindent 6 }}
+      {{- if .Values.hostPID }}
+      hostPID: true
+      {{- end }}
       serviceAccountName: {{ .Release.Name | quote }}
       nodeSelector: {{ include "edge.nodeSelector" . }}
       affinity: {{- include "edge.leaveAffinity" "DoesNotExist" | nindent 8 }}
