@@ -198,6 +198,9 @@ class Oracle:
         """Whether a backend has room, and no policy asks to keep the failing ones."""
         # A backend whose places are all held gets no flow that could show its fault.
         is_held = self.has("app=long") or self.has("vanish=yes clients=many")
+        is_held |= any(
+            b.role == "first" and self.case.held[b.name] >= 4 for b in self.broken
+        )
         # Long polls hold them too, and a standby takes no flows from a full backend.
         if self.has("app=polls") and all(b.role == "standby" for b in self.working):
             is_held = True
