@@ -17,6 +17,8 @@
 #define BYSTANDER_MS 8000u /* another client that was served delays a fault for so long */
 #define POLL_MAX_MS 60000u /* the longest poll that is waited for */
 #define YIELDED_FLOWS 4	   /* in one span; twice the usual number */
+#define BURST_FACTOR 3	   /* a span with so many times the flows of all others has a burst */
+#define BURST_SPANS 2u	   /* that one burst can fall into */
 #define PRECEDING_SPANS 6u
 #define POLL_RUN_SPANS 5u /* chance rarely fills so many in a row with long polls alone */
 #define PAST_FADE (1 - 1.0f / VERDICT_SPANS)
@@ -526,15 +528,30 @@ static bool explains_more(const struct verdict_share *wider, const struct verdic
 	return wider->evidence >= (wider->served && !s->served ? PARTIAL_MARGIN : 1) * s->evidence;
 }
 
-struct verdict_share verdict_history_judge(const struct verdict_history *h, float legacy,
-					   float growth, uint64_t now_ms)
+/* One burst is one event. Its unserved flows would look like added junk, and weaken the evidence of all flows around it. */
+static void level_burst(struct verdict_history *h)
+{
+	size_t peak = 0;
+	float most = 1;
+
+	for (size_t i = 0; i < h->span_count; i++)
+		if (h->span[i].counts.asked > h->span[peak].counts.asked)
+			peak = i;
+	for (size_t i = 0; i < h->span_count; i++)
+		if (i + BURST_SPANS <= peak || i >= peak + BURST_SPANS)
+			most = MAX(most, h->span[i].counts.asked);
+	if (peak < BURST_SPANS || h->span[peak].counts.asked <= BURST_FACTOR * most)
+		return;
+	for (struct verdict_span *s = h->span; s < h->span + h->span_count; s++)
+		s->counts.asked = MIN(s->counts.asked, MAX(most, s->counts.served));
+}
+
+static struct verdict_share judge_spans(const struct verdict_history *h, float legacy, float growth,
+					uint64_t now_ms)
 {
 	struct verdict_share best = {0}, s;
-	struct window w;
+	struct window w = empty_window(h);
 
-	if (!is_pending(h, now_ms))
-		return best;
-	w = empty_window(h);
 	w.legacy = legacy;
 	w.growth = growth;
 	for (size_t i = 0; i < h->span_count; i++) {
@@ -562,6 +579,18 @@ struct verdict_share verdict_history_judge(const struct verdict_history *h, floa
 		discount_one_client(h, &best);
 	best.is_pending = true;
 	return best;
+}
+
+struct verdict_share verdict_history_judge(const struct verdict_history *h, float legacy,
+					   float growth, uint64_t now_ms)
+{
+	struct verdict_history levelled;
+
+	if (!is_pending(h, now_ms))
+		return (struct verdict_share){0};
+	levelled = *h;
+	level_burst(&levelled);
+	return judge_spans(&levelled, legacy, growth, now_ms);
 }
 
 struct verdict_share verdict_history_inherit(const struct verdict_history *h, float expected,

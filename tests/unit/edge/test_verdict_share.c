@@ -424,9 +424,29 @@ static void test_a_mute_backend_yields_no_rare_flow_that_the_proof_needs(void **
 	}
 }
 
+static void test_a_burst_at_the_start_of_a_hang_does_not_delay_its_report(void **state)
+{
+	const struct scene s = {.real = {CLIENTS(1, 1), .bytes = BYTES, .delay_ms = TICK_MS}};
+
+	(void)state;
+	for (int burst = 4; burst <= 64; burst *= 2) {
+		world_begin("N", false, burst);
+		for (int second = -10; second < 6; second++) {
+			open_flow(&s.real);
+			world_set_loss(second >= 0);
+			for (int i = 0; second == 0 && i < burst; i++)
+				open_flow(&s.real);
+			(void)world_run(1, none, none);
+		}
+		if (!world.app->verdict.fault)
+			fail_msg("no fault after a burst of %d flows", burst);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_a_burst_at_the_start_of_a_hang_does_not_delay_its_report),
 		cmocka_unit_test(test_clients_leave_failing_backends_within_10_s_in_every_layout),
 		cmocka_unit_test(test_clients_leave_a_backend_that_has_no_past),
 		cmocka_unit_test(
