@@ -210,9 +210,25 @@ static bool tests_guest_firewall(const struct own_backend *o, const struct own_p
 	       past->stop == FAULT_BLOCKED && p->exam->socket == VERDICT_SOCKET_FOUND;
 }
 
+/* All ports of a guest share the counter that shows a probe's arrival, so the examinations of the others must not count it. */
+static void send_firewall_probe(struct own_backend *o, struct own_port *p,
+				const struct ip_addr *via, const struct trace_flow *packet)
+{
+	struct backends_state *b = o->agent->backends;
+	struct listener before, after;
+	bool is_shared = o->port_count > 1 && inspect(o, p, &before) == VERDICT_SOCKET_FOUND;
+
+	(void)path_prober_send(&b->prober, b->mapw, via, o->model.token, packet);
+	if (!is_shared || inspect(o, p, &after) != VERDICT_SOCKET_FOUND)
+		return;
+	for (struct own_port *other = o->port; other < o->port + o->port_count; other++)
+		if (other != p && other->exam)
+			other->exam->before.udp_corrupt += after.udp_corrupt - before.udp_corrupt;
+}
+
 /* The counter DP_SIGN_PROBE_SENT shows whether a probe was delivered, so errors are ignored here. */
-static void send_probe(struct own_backend *o, const struct own_port *p,
-		       const struct ip_addr *source, uint8_t tcp_flags)
+static void send_probe(struct own_backend *o, struct own_port *p, const struct ip_addr *source,
+		       uint8_t tcp_flags)
 {
 	const struct ip_addr *vip = agent_path_vip(o), *via;
 	struct backends_state *b = o->agent->backends;
@@ -238,7 +254,7 @@ static void send_probe(struct own_backend *o, const struct own_port *p,
 	if (seeks_nat_rule(p) || (tests_guest_firewall(o, p) && x->sent <= x->client_count)) {
 		packet.is_undeliverable = true;
 		packet.router_count = p->sees_pods; /* the node routes the packets of its pods */
-		(void)path_prober_send(&b->prober, b->mapw, via, o->model.token, &packet);
+		send_firewall_probe(o, p, via, &packet);
 		return;
 	}
 	if (is_answer_due(p)) {
