@@ -118,8 +118,10 @@ static bool is_witness(const struct verdict_port *p, uint16_t client, uint16_t p
 	bool is_public = p->silence.was_steady && p->past.newcomers == CROWD_CLIENTS;
 	/* A working sibling's client may be outside this port's allow list. */
 	bool takes_sibling_clients = !p->past.replied_ms || p->sibling.has_failed;
+	/* A container admits any sender until it answers, and a pinned one may send only junk. */
+	bool may_know_strangers = p->is_pinned && !p->past.answered_ms && p->sibling.is_serving;
 
-	return is_recognized(p, client) ||
+	return (is_recognized(p, client) && !may_know_strangers) ||
 	       (takes_sibling_clients && client &&
 		client == verdict_client_tag(&p->sibling.client)) ||
 	       (is_public && previous && client != previous);
@@ -300,10 +302,12 @@ static void note_ignored_syns(struct verdict_port *p, const struct verdict_traff
 static void note_restarted_flows(struct verdict_port *p, const struct verdict_traffic *t,
 				 const struct verdict_counts *c)
 {
-	if (c->served > (p->fault ? c->late : 0))
+	if (c->served > (p->fault ? c->late : 0)) {
 		p->restart = (struct verdict_restart){0};
-	else if (p->restart.is_unproven && !p->fault && !t->sign[DP_SIGN_REFUSED])
-		p->restart.asked += c->asked;
+	} else if (!t->sign[DP_SIGN_REFUSED]) {
+		p->restart.ignored += c->asked;
+		p->restart.asked += p->restart.is_unproven && !p->fault ? c->asked : 0;
+	}
 }
 
 static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)

@@ -118,6 +118,7 @@ struct verdict_port {
 	struct verdict_restart {
 		bool is_unproven; /* the application has restarted, and has served no flow since */
 		float asked;	  /* the flows that it has got meanwhile */
+		float ignored; /* flows in a row that were neither served nor refused, in any run */
 	} restart;
 	struct verdict_comparison {
 		uint64_t began_ms, end_ms, next_ms;

@@ -79,7 +79,7 @@ void verdict_port_end_fault_if_over(struct verdict_port *p, uint64_t now_ms)
 	if (is_accepted || (p->trial_ms && now_ms > end_ms) ||
 	    (p->proof.at_ms && serves_again(p, now_ms))) {
 		verdict_port_clear(p);
-		p->restart.asked = 0;
+		p->restart.asked = p->restart.ignored = 0;
 	}
 }
 
@@ -186,8 +186,12 @@ void verdict_port_restart(struct verdict_port *p, uint64_t now_ms)
 {
 	const struct verdict_finding mute = {.fault = FAULT_MUTE, .needs_clients = true};
 	bool is_two_way = p->past.has_served_promptly || p->sibling.has_served;
+	/* The only backend keeps its clients, so the next one shows whether the restart has helped. */
+	bool awaits_client = p->restart.ignored >= FUTILE_RUN_FLOWS &&
+			     p->history->asked_ms > p->past.refused_ms && !p->sibling.count &&
+			     now_ms < p->history->asked_ms + JUDGED_MS;
 
-	if (is_two_way && p->restart.asked >= FUTILE_RUN_FLOWS)
+	if (is_two_way && (p->restart.asked >= FUTILE_RUN_FLOWS || awaits_client))
 		convict_at_once(p, mute, now_ms);
 	else
 		verdict_port_clear(p);

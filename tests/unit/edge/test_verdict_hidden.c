@@ -293,9 +293,47 @@ static void test_one_unreachable_host_convicts_a_nat_rule_at_any_moment(void **s
 	}
 }
 
+static void
+test_junk_that_an_idle_container_receives_from_a_pinned_stranger_is_no_fault(void **state)
+{
+	const struct scene s = {.traits = UDP | FRESH | NO_PROBES | SIBLING | STRANGER,
+				.exam = {FOUND, .is_guest = true, .udp_received = 3}};
+
+	(void)state;
+	begin(s.traits);
+	port.is_pinned = true;
+	verdict_port_admits(&port, &stranger);
+	run(&s, 10000, true);
+	assert_int_equal(port.fault, FAULT_NONE);
+}
+
+static void test_a_mute_application_that_restarts_and_stays_mute_keeps_its_fault(void **state)
+{
+	const struct scene mute = {.traits = ACCEPTS | ANSWERS_PROBES, .exam = {FOUND}};
+	const struct scene closed = {.traits = REFUSES, .exam = {ABSENT}};
+
+	(void)state;
+	begin(mute.traits);
+	run(&mute, 6000, true);
+	assert_int_equal(port.fault, FAULT_MUTE);
+	run(&closed, 2000, true);
+	assert_int_equal(port.fault, FAULT_CLOSED);
+	for (unsigned ms = 0; ms < 5000; ms += STEP_MS) {
+		step(&mute, true);
+		assert_int_not_equal(port.fault, FAULT_NONE);
+	}
+	serve(0);
+	serve(0);
+	assert_int_equal(port.fault, FAULT_NONE);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(
+			test_a_mute_application_that_restarts_and_stays_mute_keeps_its_fault),
+		cmocka_unit_test(
+			test_junk_that_an_idle_container_receives_from_a_pinned_stranger_is_no_fault),
 		cmocka_unit_test(
 			test_a_round_of_long_polls_does_not_hide_that_a_container_loses_replies),
 		cmocka_unit_test(test_a_containers_replies_between_examinations_name_the_hop),
