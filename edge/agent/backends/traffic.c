@@ -29,7 +29,9 @@ static void read_tallies(const struct dp_tallies *before, const struct dp_tallie
 static uint32_t dropped_answers(const struct own_backend *o, const struct own_port *p,
 				const struct verdict_traffic *t)
 {
-	uint32_t refused = fault_is_refusal(p->record.fault) ? t->sign[DP_SIGN_PROBE_REFUSED] : 0;
+	/* A firewall's reset is no send error. */
+	bool is_rejected = p->record.silence.found == FAULT_REJECTED;
+	uint32_t refused = is_rejected ? 0 : t->sign[DP_SIGN_PROBE_REFUSED];
 
 	if (o->way.ifindex || p->sees_pods)
 		return 0;
