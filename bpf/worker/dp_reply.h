@@ -274,6 +274,10 @@ static __always_inline enum dp_end dp_reply_drop(const struct dp_work *w, __u32 
 {
 	if (w->pkt.frag)
 		(void)dp_frag_worker_note(1);
+	/* The host would count a dropped answer as a send error, which is evidence against its UDP backends.
+	 * A redirect to no device frees the packet without an error. */
+	if (reason == DP_R_PROBE_ANSWER)
+		return DP_OUT(reason, bpf_redirect(0, 0));
 	return DP_OUT(reason, TC_ACT_SHOT);
 }
 

@@ -159,6 +159,7 @@ static void test_errors_about_a_probe_are_dropped_but_a_lost_host_is_no_refusal(
 		icmp_fill(&in.pkt, &error, msg);
 		bf_run(b, BF_UP_OUT, &in, &out);
 		bf_expect_reason(b, DP_R_PROBE_ANSWER, "an error");
+		assert_int_equal(out.retval, ACT_REDIRECT); /* a drop would be a send error */
 		assert_int_equal(bf_pulse(b, svc_of(cells)).signs[0][DP_SIGN_PROBE_REFUSED],
 				 is_port);
 	}

@@ -117,11 +117,9 @@ struct backends_state {
 	uint32_t idle_slot;    /* where agent_idle_look() goes on */
 	uint64_t idle_next_ms; /* when its next round may begin */
 	uint32_t health_ticks;
-	uint32_t exam_count;	   /* ports under examination */
-	uint32_t inspections_left; /* in this tick */
-	uint32_t proxy_waited_ms;  /* by agent_proxy_open_ports(), in this second */
-	/* Answers to probes that the host has counted as send errors. IPv6 and IPv4. */
-	uint64_t dropped_answers[2];
+	uint32_t exam_count;		 /* ports under examination */
+	uint32_t inspections_left;	 /* in this tick */
+	uint32_t proxy_waited_ms;	 /* by agent_proxy_open_ports(), in this second */
 	uint64_t sockets_next_ms;	 /* when agent_host_containers_look() is due */
 	int proxy_fd;			 /* 0: not connected to edgeproxy */
 	uint32_t proxy_tag;		 /* of the packets that edgeproxy admits */

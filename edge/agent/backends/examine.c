@@ -97,8 +97,6 @@ static enum verdict_socket inspect(const struct own_backend *o, struct own_port 
 		p->record.past.visibility = VERDICT_VISIBLE;
 	if (!query_of(o, p, &q) || listener_inspect(&q, l))
 		return VERDICT_SOCKET_UNKNOWN;
-	if (!q.pid)
-		l->send_errors -= o->agent->backends->dropped_answers[ip_is_v4(&q.addr)];
 	if (!l->is_found)
 		return ip_is_zero(&l->elsewhere) ? VERDICT_SOCKET_NONE : VERDICT_SOCKET_ELSEWHERE;
 	p->record.past.visibility = VERDICT_VISIBLE;

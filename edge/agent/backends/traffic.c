@@ -25,26 +25,6 @@ static void read_tallies(const struct dp_tallies *before, const struct dp_tallie
 		t->clients.served = now->served_client;
 }
 
-/* The programs drop the answers to probes. The host counts a dropped datagram, ICMP error or IPv4 reset as a send error. */
-static uint32_t dropped_answers(const struct own_backend *o, const struct own_port *p,
-				const struct verdict_traffic *t)
-{
-	/* A firewall's reset is no send error. */
-	bool is_rejected = p->record.silence.found == FAULT_REJECTED;
-	uint32_t refused = is_rejected ? 0 : t->sign[DP_SIGN_PROBE_REFUSED];
-
-	if (o->way.ifindex || p->sees_pods)
-		return 0;
-	/* The host only forwards a pod's answers. Without a check, it answers a datagram itself, with "time exceeded". */
-	if (model_is_node_port(&o->model.port_map))
-		return p->record.l4_proto == IPPROTO_UDP && !p->is_checked
-			       ? t->sign[DP_SIGN_PROBE_ANSWERED]
-			       : 0;
-	if (p->record.l4_proto == IPPROTO_UDP)
-		return t->sign[DP_SIGN_PROBE_ANSWERED] + refused;
-	return ip_is_v4(&o->model.addr) ? refused : 0;
-}
-
 static void observe_port(struct own_backend *o, size_t idx, const struct dp_pulse *now,
 			 uint64_t now_ms)
 {
@@ -75,7 +55,6 @@ static void observe_port(struct own_backend *o, size_t idx, const struct dp_puls
 		t.served_port = ntohs(served->port_be);
 	if (!ip_is_zero(&t.served) && t.sign[DP_SIGN_REPLY])
 		t.clients.replied = DP_CLIENT_TAG(served->client);
-	o->agent->backends->dropped_answers[ip_is_v4(&o->model.addr)] += dropped_answers(o, p, &t);
 	if (t.sign[DP_SIGN_REPLY] || t.sign[DP_SIGN_CLOSED])
 		o->unanswered_ms = 0;
 	else if (t.sign[DP_SIGN_REQUEST] && !o->unanswered_ms)

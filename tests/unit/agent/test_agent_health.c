@@ -390,13 +390,14 @@ static void test_watch_when_ports_and_checks_vary_then_the_one_that_says_most(vo
 
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
-static struct dp_pulse pulse;
-const struct dp_pulse *fake_pulse(struct signals *s, uint32_t slot) __asm__("__wrap_signals_pulse");
-const struct dp_pulse *fake_pulse(struct signals *s, uint32_t slot)
+const struct dp_pulse *idle_pulse(struct signals *s, uint32_t slot) __asm__("__wrap_signals_pulse");
+const struct dp_pulse *idle_pulse(struct signals *s, uint32_t slot)
 {
+	static const struct dp_pulse idle;
+
 	(void)s;
 	(void)slot;
-	return &pulse;
+	return &idle;
 }
 
 static void test_tick_when_inspections_are_scarce_then_backends_take_turns(void **state)
@@ -435,22 +436,6 @@ static void test_exam_when_an_heir_has_served_nobody_then_the_siblings_client_is
 	node_stop(*state);
 }
 
-static void test_tick_when_a_mute_port_refuses_probes_then_they_are_no_lost_replies(void **state)
-{
-	struct own_backend *o;
-
-	begin(*state, 1, MODEL_CHECK_NONE);
-	o = own(8001);
-	o->is_counting = true;
-	o->port->record.fault = FAULT_MUTE;
-	agent_own_wake(o);
-	pulse.signs[0][DP_SIGN_PROBE_REFUSED] = 2;
-	agent_traffic_tick(current->agent);
-	pulse = (struct dp_pulse){0};
-	assert_int_equal(current->agent->backends->dropped_answers[true], 2);
-	node_stop(*state);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -466,7 +451,6 @@ int main(void)
 		CASE(test_watch_when_group_was_never_seen_then_only_what_was_known_counts),
 		CASE(test_watch_when_ports_and_checks_vary_then_the_one_that_says_most),
 		CASE(test_tick_when_inspections_are_scarce_then_backends_take_turns),
-		CASE(test_tick_when_a_mute_port_refuses_probes_then_they_are_no_lost_replies),
 		CASE(test_exam_when_an_heir_has_served_nobody_then_the_siblings_client_is_first),
 	};
 
