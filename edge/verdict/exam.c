@@ -442,7 +442,10 @@ static enum fault partial_cause(const struct verdict_port *p, const struct verdi
 	bool has_lost_reply = (x->has_arrived && !sign[DP_SIGN_PROBE_ANSWERED]) ||
 			      (p->silence.findings && p->silence.found == FAULT_REPLY_LOST);
 	bool has_got_nothing = x->socket == VERDICT_SOCKET_FOUND && !x->udp_received && !x->queued;
-	bool has_accepted_most = 5 * sign[DP_SIGN_ACCEPTED] > 4 * sign[DP_SIGN_OPENED];
+	/* Rare clients can all come between examinations. */
+	bool has_accepted_most =
+		5 * sign[DP_SIGN_ACCEPTED] > 4 * sign[DP_SIGN_OPENED] ||
+		(!sign[DP_SIGN_OPENED] && p->past.unaccepted_ms < p->share.since_ms);
 
 	if ((p->l4_proto == IPPROTO_TCP || x->is_guest) && has_lost_reply)
 		return FAULT_REPLY_LOST;

@@ -154,6 +154,20 @@ static void test_an_allow_list_counts_although_its_strangers_came_between_examin
 	}
 }
 
+static void test_a_partial_loss_is_named_in_an_examination_without_a_new_flow(void **state)
+{
+	const struct verdict_exam exam = {ARRIVES};
+
+	(void)state;
+	begin_shortfall(0);
+	port.share.since_ms = now_ms - 5000;
+	port.past.unaccepted_ms = 0;
+	port.round = (struct verdict_round){.sign[DP_SIGN_PROBE_ANSWERED] = 1};
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
+	port.past.unaccepted_ms = now_ms - 2000;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
+}
+
 static void test_a_queue_explains_ignored_syns_only_if_it_overflows(void **state)
 {
 	struct verdict_exam exam = {ARRIVES, .queued_before = 1, .queued = 1};
@@ -461,6 +475,7 @@ int main(void)
 			test_old_replies_do_not_hide_the_retest_of_a_port_that_gets_only_syns),
 		cmocka_unit_test(
 			test_an_allow_list_counts_although_its_strangers_came_between_examinations),
+		cmocka_unit_test(test_a_partial_loss_is_named_in_an_examination_without_a_new_flow),
 		cmocka_unit_test(test_a_queue_explains_ignored_syns_only_if_it_overflows),
 		cmocka_unit_test(
 			test_an_allow_list_that_admits_half_is_no_fault_of_the_application),
