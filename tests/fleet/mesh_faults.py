@@ -73,9 +73,10 @@ tunnel_fault(
 for name, packets in {"to-worker": TO_WORKER, "to-edge": TO_EDGE}.items():
     damage = nft(ROUTER, "forward", f"{packets} meta length > 1100 drop")
     tunnel_fault(f"mtu-{name}", damage, request_bytes=1200)
-# edge can make every packet fit this line.
-damage = nft(ROUTER, "forward", f"{TO_WORKER} meta length > 1300 drop")
-tunnel_fault("mtu-ordinary", damage, request_bytes=1300)
+# edge can make every packet fit this line. With quic=on, it refuses packets above 1,328
+# bytes instead, and the trial's programs would not send them again.
+damage = nft(ROUTER, "forward", f"{TO_WORKER} meta length > 1250 drop")
+tunnel_fault("mtu-ordinary", damage, request_bytes=1200)
 
 # Traffic bypasses these rules, so no flow may be lost.
 for hook, port in ("input", "sport"), ("output", "dport"):
