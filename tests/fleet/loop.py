@@ -18,6 +18,7 @@ import time
 
 TICK_S = 0.01
 LAG_S = 0.1
+STALL_S = 1
 CLONE_NEWNET = 0x40000000
 READ, WRITE = select.EPOLLIN, select.EPOLLOUT
 _libc = ctypes.CDLL(None, use_errno=True)
@@ -45,6 +46,7 @@ class Loop(threading.Thread):
         self.is_running = True
         self.longest_pause_s = 0
         self.lagged = 0  # the last time at which the clients were late
+        self.stalled = 0  # likewise, by more than STALL_S
         self._new = collections.deque()
         self._epoll = select.epoll()
         self._ids = itertools.count()
@@ -76,6 +78,8 @@ class Loop(threading.Thread):
             self.longest_pause_s = max(self.longest_pause_s, took_s)
             if took_s > LAG_S:
                 self.lagged = now + took_s
+            if took_s > STALL_S:
+                self.stalled = now + took_s
 
     def _wake(self, wait, is_ready):
         if wait in self._waits:

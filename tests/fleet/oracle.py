@@ -427,6 +427,11 @@ class Oracle:
             return
         if self.misjudged and not self.has("balance=default overflow=default"):
             return
+        # When the machine stalls, replies really are slower, and nodes really degraded.
+        is_plain = self.has("overflow=default spill=default")
+        if case.lab.loop.stalled > case.began and not is_plain:
+            case.lab.totals["checks of locality that a stalled machine prevented"] += 1
+            return
         if case.fault.script and not self.has("near=2|3 spill=default app=long"):
             return
         # closed_backends() judges the clients that stay with a drained backend.
