@@ -38,7 +38,7 @@ static const struct fault_info table[FAULTS] = {
 	    "proxy."),
 	ROW(PARTIAL, SILENT, APPLICATION, "the application leaves many clients unanswered on",
 	    "Check the application on {node}, and its limits."),
-	ROW(NODE_PORT, SILENT, NODE_PORT, "clients get no answer from the pods on",
+	ROW(NODE_PORT, SILENT, NODE_PORT, "the pods do not serve their clients on",
 	    "Check the pods on {node}, their routes and NetworkPolicies, and the node's firewall."),
 };
 

@@ -3,6 +3,7 @@
  *
  * "whoami" is answered with "NAME CLIENT-ADDRESS CLIENT-PORT", "size N" with N bytes, "late N" after N ms. The reply leaves by sendto() on the
  * wildcard socket, so its source address is whatever the kernel's routing picks: the case that anycast systems get wrong.
+ * "log TEXT" gets no reply, and is printed on stderr.
  */
 #include <arpa/inet.h>
 #include <signal.h>
@@ -54,6 +55,10 @@ int main(int argc, char **argv)
 
 		if (n < 0)
 			continue; /* an ICMP error about an earlier reply */
+		if (n > 4 && memcmp(buf, "log ", 4) == 0) {
+			fprintf(stderr, "%.*s\n", (int)n, buf);
+			continue;
+		}
 		if (n > 5 && n < 12 && memcmp(buf, "late ", 5) == 0) {
 			buf[n] = '\0';
 			answer_late(fd, buf, &from);
