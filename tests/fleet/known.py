@@ -92,7 +92,7 @@ OF_LAST_RELEASE = [
 ]
 OF_THIS_RELEASE = [
     Known(
-        "without hostPID or a check, no node can see that a pod loses one-way datagrams",
+        "without hostPID or a check, no node sees that a pod loses one-way datagrams",
         "promise 1[57]: ",
         lambda case: case.has("place=kubernetes pods=hidden app=one-way check=default")
         and not (case.fault.group or case.fault.hits_all)
