@@ -23,6 +23,8 @@ add_backends() { # NODE
 }
 is_listening() { lab_in "$1" ss -Hlun 'sport = 7000' | grep -q .; } # NODE
 visits_nyc() { like "$(lab_ctl ams-1 trace udp 192.0.2.1:1 "${VIPS[0]}:7000")" '*nyc-1*'; }
+has_tunnel() { lab_in "$1" wg show all latest-handshakes | grep -F "${LAB_WG_PUB[$2]}" | grep -qv '\s0$'; } # NODE OTHER
+has_no_relay() { lab_ctl "$1" --json node list | jq -e 'all(.nodes[]; (.relay // "") == "")'; } # NODE
 has_resent() { grep -q 'datagrams_resent count=[1-9]' "$LAB_DIR/$1/edged.log"; } # NODE
 ask_during() { # NAME SPACE ADDRESS...: asks until the file `stop` exists
 	lab_in "$2" python3 -u tests/net/regions/datagrams.py ask "$LAB_DIR/stop" "${@:3}" >"$LAB_DIR/$1" 2>&1 &
@@ -36,6 +38,9 @@ for node in "${LAB_NODES[@]}"; do soon passing "$node" 2; done
 serves_in_nyc() { like "$(udp_whoami c "$1" 7000)" 'nyc-1 *'; } # VIP
 for node in "${LAB_NODES[@]}"; do soon grep -q 'agent ready' "$LAB_DIR/$node/edged.log"; done
 for vip in "${VIPS[@]}"; do ok "nyc serves $vip" soon serves_in_nyc "$vip"; done
+# A first handshake can take 5 s. The tunnels must have settled before edged is killed, because its maps then stay as they are.
+for node in ams-1 ams-2; do soon has_tunnel nyc-1 $node && soon has_tunnel $node nyc-1; done
+for node in "${LAB_NODES[@]}"; do soon lab_uses_all "$node" && soon has_no_relay "$node"; done
 lab_in c sysctl -qw net.ipv4.ip_local_port_range='10000 30000' # A reused port would find its flow in nyc.
 lab_kill nyc-1 edged KILL # Its kernel keeps forwarding, but nothing lists its flows.
 for node in ams-1 ams-2; do add_backends $node; done
