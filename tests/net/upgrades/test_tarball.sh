@@ -74,6 +74,7 @@ ok 'an upgrade stops at a configuration that it rejects' refuses vps 'edge.conf 
 ok '... and none of these has restarted a daemon' is "$(daemons)" "$DAEMONS"
 
 lab_app echo home "$OUT/lab/udpecho" 7001 home
+soon udp_whoami home 192.168.1.20 7001 # publish refuses a port on which nothing listens yet
 answers() { like "$(udp_whoami client $VPS 7001)" 'home *'; }
 runs_next() { on vps journalctl -q -o cat -u edgefwd | grep 'edgefwd upgraded '; }
 upgrades() {
