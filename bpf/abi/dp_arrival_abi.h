@@ -5,14 +5,14 @@
 
 #include "bpf/abi/dp_abi.h"
 
-/* The source port of arrival probes. No other UDP path probe has it. */
-#define DP_ARRIVAL_PORT (DP_PATH_PROBE_PORT_LO + DP_PATH_PROBE_PORTS - 1)
+/* Arrival probes have an odd source port, and all other UDP path probes have an even one. */
+#define DP_ARRIVAL_PORT_BIT 1u
 
 struct dp_arrival {
 	__be32 secret_be;
 	__u32 token;
-	__u16 port;	       /* of the backend */
-	__be16 socket_port_be; /* of edged's socket, which is connected to 127.0.0.1:DP_ARRIVAL_PORT */
+	__u16 port; /* of the backend */
+	__be16 socket_port_be; /* of edged's socket, which is connected to the probe's source port on 127.0.0.1 */
 };
 DP_ASSERT_SIZE(struct dp_arrival, 12);
 

@@ -15,7 +15,7 @@
 /* Marks an unwrapped path probe for dp_arrival_in(), if it is an arrival probe. */
 static __always_inline void dp_arrival_mark(struct __sk_buff *skb, const struct dp_pkt *p)
 {
-	if (p->l4_proto == IPPROTO_UDP && p->sport_be == bpf_htons(DP_ARRIVAL_PORT))
+	if (p->l4_proto == IPPROTO_UDP && (p->sport_be & bpf_htons(DP_ARRIVAL_PORT_BIT)))
 		skb->tc_index = DP_NOTE_ARRIVAL;
 }
 
@@ -25,14 +25,14 @@ __noinline int dp_arrival_in(struct __sk_buff *skb, __u32 l2)
 {
 	__u32 udp = l2 + dp_ip_bytes(dp_skb_family(skb));
 	__u32 port_at = udp + sizeof(struct udphdr) + offsetof(struct dp_arrival, socket_port_be);
-	struct bpf_sock_tuple to = {.ipv4 = {.saddr = bpf_htonl(DP_LOOPBACK4),
-					     .daddr = bpf_htonl(DP_LOOPBACK4),
-					     .sport = bpf_htons(DP_ARRIVAL_PORT)}};
+	struct bpf_sock_tuple to = {
+		.ipv4 = {.saddr = bpf_htonl(DP_LOOPBACK4), .daddr = bpf_htonl(DP_LOOPBACK4)}};
 	__u16 no_checksum = 0;
 	struct bpf_sock *sk;
 	long err;
 
-	if (bpf_skb_load_bytes(skb, port_at, &to.ipv4.dport, sizeof(to.ipv4.dport)))
+	if (bpf_skb_load_bytes(skb, udp, &to.ipv4.sport, sizeof(to.ipv4.sport)) ||
+	    bpf_skb_load_bytes(skb, port_at, &to.ipv4.dport, sizeof(to.ipv4.dport)))
 		return 1;
 	sk = bpf_sk_lookup_udp(skb, &to, sizeof(to.ipv4), BPF_F_CURRENT_NETNS, 0);
 	if (!sk)

@@ -11,6 +11,8 @@
 #include <unistd.h>
 
 #define PREFIX_BYTES_MAX 8
+#define ARRIVAL_PORT_MS                                                                            \
+	500u /* so a port returns after 64 s, when connection tracking has forgotten it */
 
 /* One socket serves both families, so that the programs know one cookie.
  * No checksum: one that is left to the device would be applied to the unwrapped packet.
@@ -80,8 +82,8 @@ int path_prober_send(struct path_prober *p, struct mapw *m, const struct ip_addr
 {
 	struct trace_flow probe = *packet;
 
-	if (probe.l4_proto == IPPROTO_UDP && probe.sport == DP_ARRIVAL_PORT)
-		probe.sport--;
+	if (probe.l4_proto == IPPROTO_UDP)
+		probe.sport &= (uint16_t)~DP_ARRIVAL_PORT_BIT;
 	return send_probe(p, m, via, token, &probe);
 }
 
@@ -115,7 +117,22 @@ int path_prober_resend(struct path_prober *p, struct mapw *m, const struct ip_ad
 }
 
 /* The socket is connected to the probes' source port, because netfilter's NAT hook cancels the assignment of a packet to a socket
- * with any other remote port. Its filter admits only datagrams that begin with the secret. */
+ * with any other remote port. */
+static int take_arrival_port(struct path_prober *p, int fd, uint32_t number)
+{
+	uint16_t port = (uint16_t)(DP_PATH_PROBE_PORT_LO + number % DP_PATH_PROBE_PORTS) |
+			DP_ARRIVAL_PORT_BIT;
+	const struct sockaddr_in sa = {.sin_family = AF_INET,
+				       .sin_port = htons(port),
+				       .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+
+	if (connect(fd, (const struct sockaddr *)&sa, sizeof(sa)))
+		return -errno;
+	p->arrival_sport = port;
+	return 0;
+}
+
+/* The socket's filter admits only datagrams that begin with the secret. */
 static int open_arrivals(struct path_prober *p)
 {
 	const uint32_t secret = randombytes_random();
@@ -124,9 +141,7 @@ static int open_arrivals(struct path_prober *p)
 				     BPF_STMT(BPF_RET | BPF_K, UINT16_MAX),
 				     BPF_STMT(BPF_RET | BPF_K, 0)};
 	const struct sock_fprog filter = {sizeof(code) / sizeof(code[0]), code};
-	struct sockaddr_in sa = {.sin_family = AF_INET,
-				 .sin_port = htons(DP_ARRIVAL_PORT),
-				 .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+	struct sockaddr_in sa = {0};
 	const int off = 0, one = 1, bytes = 4 << 20; /* the kernel lowers it to rmem_max */
 	int fd = socket(p->family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	socklen_t len = sizeof(sa); /* both families have the port in the same place */
@@ -138,7 +153,7 @@ static int open_arrivals(struct path_prober *p)
 	    setsockopt(fd, IPPROTO_UDP, UDP_NO_CHECK6_RX, &one, sizeof(one)) ||
 	    (p->family == AF_INET6 &&
 	     setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off))) ||
-	    connect(fd, (struct sockaddr *)&sa, len) ||
+	    take_arrival_port(p, fd, randombytes_random()) ||
 	    getsockname(fd, (struct sockaddr *)&sa, &len)) {
 		int err = -errno;
 
@@ -171,7 +186,8 @@ int path_prober_send_arrival(struct path_prober *p, struct mapw *m, const struct
 		return err;
 	p->arrival.token = token;
 	p->arrival.port = packet->dport;
-	probe.sport = DP_ARRIVAL_PORT;
+	probe.sport = p->arrival_sport;
+	p->is_sport_used = true;
 	probe.data = (const uint8_t *)&p->arrival;
 	probe.data_bytes = sizeof(p->arrival);
 	probe.is_undeliverable = true;
@@ -194,6 +210,16 @@ bool path_prober_next_arrival(struct path_prober *p, uint32_t *ret_token, uint16
 	*ret_token = a.token;
 	*ret_port = a.port;
 	return true;
+}
+
+void path_prober_tick(struct path_prober *p, uint64_t now_ms)
+{
+	if (!p->is_sport_used || now_ms < p->next_sport_ms)
+		return;
+	/* After an error, the probes keep their port. */
+	(void)take_arrival_port(p, p->arrival_fd, p->arrival_sport + 2u);
+	p->is_sport_used = false;
+	p->next_sport_ms = now_ms + ARRIVAL_PORT_MS;
 }
 
 void path_prober_close(struct path_prober *p)

@@ -17,6 +17,9 @@ struct path_prober { /* zero: closed */
 	uint64_t cookie;
 	int arrival_fd; /* open if arrival.socket_port_be is set */
 	struct dp_arrival arrival;
+	uint16_t arrival_sport;
+	bool is_sport_used;
+	uint64_t next_sport_ms;
 };
 
 /* Has `packet` delivered to the backend with that token. `via` is an address of the packet's family whose
@@ -35,6 +38,9 @@ int path_prober_resend(struct path_prober *p, struct mapw *m, const struct ip_ad
 		       const struct dp_copy *copy, const struct trace_flow *packet);
 /* The backend and port of the next probe that has passed the firewall. False: there is none. */
 bool path_prober_next_arrival(struct path_prober *p, uint32_t *ret_token, uint16_t *ret_port);
+/* Changes the source port of arrival probes, so that connection tracking cannot take them past a new NAT rule.
+ * Call it when the kernel has delivered the earlier probes. */
+void path_prober_tick(struct path_prober *p, uint64_t now_ms);
 void path_prober_close(struct path_prober *p);
 
 #endif

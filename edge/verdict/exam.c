@@ -212,20 +212,12 @@ static bool is_diverted(const struct verdict_port *p, const struct verdict_exam 
 
 bool verdict_note_unreachable(struct verdict_port *p, uint64_t now_ms)
 {
-	bool is_first = !verdict_may_be_diverted(p, now_ms);
+	bool is_first =
+		!p->past.unreachable_ms || now_ms >= p->past.unreachable_ms + UNREACHABLE_MS;
 
 	p->past.unreachable_ms = now_ms;
 	return is_first && p->l4_proto == IPPROTO_UDP && p->past.visibility == VERDICT_VISIBLE &&
 	       !p->fault && !p->silence.findings;
-}
-
-bool verdict_may_be_diverted(const struct verdict_port *p, uint64_t now_ms)
-{
-	/* An ejected port has no clients that could renew the error. */
-	uint64_t used_ms = p->fault ? p->fault_ms : now_ms;
-
-	return p->past.unreachable_ms &&
-	       (p->fault == FAULT_SILENT || used_ms < p->past.unreachable_ms + UNREACHABLE_MS);
 }
 
 /* Why a UDP port that gets requests has no replies. */

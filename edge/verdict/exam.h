@@ -51,7 +51,5 @@ struct verdict_finding verdict_refusal(const struct verdict_port *p, const struc
 				       const struct ip_addr *client);
 /* The kernel has just found no way for a request. True: an examination must begin now, because that evidence expires soon. */
 bool verdict_note_unreachable(struct verdict_port *p, uint64_t now_ms);
-/* Might a NAT rule send the port's requests to a host that does not exist? */
-bool verdict_may_be_diverted(const struct verdict_port *p, uint64_t now_ms);
 
 #endif

@@ -16,6 +16,7 @@
 
 static struct path_prober prober;
 static int app[2]; /* IPv4, IPv6 */
+static uint8_t client;
 
 void mapw_set_probe_cookie(struct mapw *m, uint64_t cookie)
 {
@@ -47,9 +48,8 @@ enum kind { ARRIVAL, UNDELIVERABLE, ORDINARY };
 /* Each probe has a new client, because connection tracking remembers NAT decisions. */
 static void send_probe(int is_v6, enum kind kind, uint16_t port)
 {
-	static uint8_t client;
 	struct trace_flow f = {.l4_proto = IPPROTO_UDP,
-			       .sport = DP_ARRIVAL_PORT,
+			       .sport = DP_PATH_PROBE_PORT_LO | DP_ARRIVAL_PORT_BIT,
 			       .dport = port,
 			       .data = (const uint8_t *)"x",
 			       .data_bytes = kind == ORDINARY,
@@ -158,6 +158,20 @@ static void test_arrival_when_port_is_published_then_time_exceeded(void **state)
 	assert_int_equal(forwarded, 0);
 }
 
+static void test_arrival_when_a_nat_rule_is_new_then_a_known_client_meets_it(void **state)
+{
+	live_need(*state);
+	for (int is_v6 = 0; is_v6 < 2; is_v6++) {
+		set_rules("udp dport 9 redirect to 10", "accept");
+		expect_arrival(is_v6, PORT);
+		set_rules("udp dport 8080 redirect to 10", "udp dport 10 drop");
+		path_prober_tick(&prober, prober.next_sport_ms);
+		client--;
+		send_probe(is_v6, ARRIVAL, PORT);
+		expect_arrival(is_v6, PORT + 1);
+	}
+}
+
 static void test_arrival_when_secret_is_wrong_then_ignored(void **state)
 {
 	live_need(*state);
@@ -197,6 +211,7 @@ int main(void)
 		TEST(test_arrival_when_delivered_on_the_mesh_device_then_rp_filter_decides),
 		TEST(test_arrival_when_dropped_then_none),
 		TEST(test_arrival_when_port_is_published_then_time_exceeded),
+		TEST(test_arrival_when_a_nat_rule_is_new_then_a_known_client_meets_it),
 		TEST(test_arrival_when_secret_is_wrong_then_ignored),
 	};
 	cpu_set_t one;

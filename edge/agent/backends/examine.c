@@ -191,14 +191,6 @@ int agent_path_udp_request(const struct own_backend *o, const struct own_port *p
 	return p->is_checked ? check_datagram(&o->model.check, ret_data) : -1;
 }
 
-/* Arrival probes have one source port, so connection tracking can take them past a new NAT rule. A probe from a new port meets it. */
-static bool seeks_nat_rule(const struct own_port *p)
-{
-	return p->exam->has_arrived && !is_answer_due(p) &&
-	       !p->record.round.sign[DP_SIGN_PROBE_ANSWERED] &&
-	       verdict_may_be_diverted(&p->record, p->exam->began_ms);
-}
-
 /* A one-way service knows few of its clients, so probes show whether its container's firewall still admits those. */
 static bool tests_guest_firewall(const struct own_backend *o, const struct own_port *p)
 {
@@ -249,7 +241,7 @@ static void send_probe(struct own_backend *o, struct own_port *p, const struct i
 	if (!vip)
 		return;
 	via = agent_path_carrier(o->agent, vip);
-	if (seeks_nat_rule(p) || (tests_guest_firewall(o, p) && x->sent <= x->client_count)) {
+	if (tests_guest_firewall(o, p) && x->sent <= x->client_count) {
 		packet.is_undeliverable = true;
 		packet.router_count = p->sees_pods; /* the node routes the packets of its pods */
 		send_firewall_probe(o, p, via, &packet);
@@ -257,9 +249,6 @@ static void send_probe(struct own_backend *o, struct own_port *p, const struct i
 	}
 	if (is_answer_due(p)) {
 		(void)path_prober_send(&b->prober, b->mapw, via, o->model.token, &packet);
-		/* The check's datagram meets a new NAT rule, but an arrival probe may pass it. */
-		if (verdict_may_be_diverted(&p->record, x->began_ms))
-			return;
 		packet.sport =
 			0; /* an ICMP error about the arrival probe would count as the answer */
 	}
@@ -479,8 +468,6 @@ static void exam_step(struct own_backend *o, struct own_port *p, uint64_t now_ms
 		for (size_t i = 0; i < x->count; i++)
 			send_probe(o, p, &x->source[i], TH_ACK);
 		x->is_ack_sent = true;
-	} else if (x->resent < x->count && seeks_nat_rule(p)) {
-		send_probe(o, p, &x->source[x->resent++], 0);
 	} else if (now_ms >= x->end_ms) {
 		exam_end(o, p, now_ms);
 	}
@@ -564,7 +551,7 @@ void agent_exam_unreachable(struct own_backend *o, struct own_port *p)
 
 	if (!verdict_note_unreachable(&p->record, now_ms))
 		return;
-	exam_stop(o, p, false); /* its probes have not looked for a NAT rule */
+	exam_stop(o, p, false); /* its probes may be older than the NAT rule */
 	exam_begin(o, p, now_ms);
 }
 

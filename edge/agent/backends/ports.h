@@ -35,7 +35,6 @@ struct own_port {
 		struct ip_addr source[PATH_SOURCES_MAX];
 		uint8_t count, sent;  /* of the sources */
 		uint8_t client_count; /* the first sources are clients that deserve an answer */
-		uint8_t resent;	      /* sources that have also sought a NAT rule */
 		uint32_t seq;
 		bool has_arrived, is_ack_sent, has_looked;
 		bool is_urgent;		    /* one refused probe ends it */

@@ -211,6 +211,7 @@ void agent_traffic_tick(struct agent *a)
 	uint32_t exam_count = 0;
 
 	take_arrivals(a);
+	path_prober_tick(&a->backends->prober, now_ms);
 	wake_busy(a->backends);
 	a->backends->inspections_left = INSPECTIONS_PER_TICK;
 	TAILQ_FOREACH(o, awake, awake)
