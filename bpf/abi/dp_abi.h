@@ -662,7 +662,10 @@ enum dp_ping_form {
 	DP_PING_XLAT = 6,   /* becomes an offer of dp_xlat_abi.h, which has no reply */
 	DP_PING_XLAT_AGREED = 7,
 	DP_PING_BYPASS = 8, /* like TUNNEL, through the node whose index (__u32) follows the ping */
+	DP_PING_BYPASS_OUT =
+		9, /* like BYPASS, but it returns on the way that the peer's traffic takes */
 };
+#define DP_PING_IS_BYPASS(form) ((form) == DP_PING_BYPASS || (form) == DP_PING_BYPASS_OUT)
 
 /* ---- Path probes (bpf/worker/dp_path_probe.h). edged sends a datagram to DP_PING_PORT of a VIP. It holds the
  * backend's token (__u32, host order) and an IP packet to that backend, from one of these ports.

@@ -138,7 +138,7 @@ __noinline enum dp_end dp_ping_in(struct __sk_buff *skb, struct dp_work *w)
 	struct dp_host *host = dp_host_get();
 	struct dp_node *peer = w ? dp_node_get(w->tunnel.from_idx) : 0;
 	struct dp_transit_peer *marks = w ? dp_transit_peer(w->tunnel.from_idx) : 0;
-	__u32 form = w ? dp_ping_form(skb, &w->pkt) : DP_PING_NONE;
+	__u32 form = w ? dp_ping_form(skb, &w->pkt) : DP_PING_NONE, relay_idx;
 	enum dp_reason rc;
 
 	if (!host || !peer || !marks)
@@ -156,12 +156,12 @@ __noinline enum dp_end dp_ping_in(struct __sk_buff *skb, struct dp_work *w)
 	if (form == DP_PING_SITE || skb->len - w->path.l2 > host->mesh_mtu)
 		return DP_OUT(DP_R_PING_STRAY, TC_ACT_SHOT);
 	rc = dp_ping_reflect(skb, w, w->path.l2, DP_GRE_KEY_PING_BACK, ~marks->heard);
-	if (!rc && w->path.relay_idx &&
-	    dp_bypass_out(skb, w->tunnel.from_idx, w->path.relay_idx, 1))
+	relay_idx = form == DP_PING_BYPASS_OUT ? DP_BYPASS_RELAY(marks->bypass) : w->path.relay_idx;
+	if (!rc && relay_idx && dp_bypass_out(skb, w->tunnel.from_idx, relay_idx, 1))
 		rc = DP_R_ENCAP_FAILED;
 	if (rc)
 		return DP_OUT(rc, TC_ACT_SHOT);
-	if (form != DP_PING_SIZE && form != DP_PING_BYPASS)
+	if (form != DP_PING_SIZE && !DP_PING_IS_BYPASS(form))
 		marks->heard = 0;
 	return DP_OUT(DP_R_PING_ANSWERED, dp_send_marked(skb, host));
 }
@@ -200,7 +200,7 @@ __noinline enum dp_step dp_ping_out(struct __sk_buff *skb)
 	__u32 form = w ? dp_ping_form(skb, &w->pkt) : DP_PING_NONE, *node_idx, relay_idx;
 	enum dp_reason rc;
 
-	if (!host || !w || form < DP_PING_TUNNEL || form > DP_PING_BYPASS ||
+	if (!host || !w || form < DP_PING_TUNNEL || form > DP_PING_BYPASS_OUT ||
 	    !dp_is_mesh_addr(host, w->pkt.src))
 		return DP_GO;
 	node_idx = dp_known_get(w->pkt.dst);
@@ -213,7 +213,7 @@ __noinline enum dp_step dp_ping_out(struct __sk_buff *skb)
 	if (form == DP_PING_SITE)
 		return dp_ping_out_site(skb, w);
 	relay_idx = form == DP_PING_SIZE ? dp_bypass_relay(*node_idx) : 0;
-	if (form == DP_PING_BYPASS &&
+	if (DP_PING_IS_BYPASS(form) &&
 	    bpf_skb_load_bytes(skb, w->pkt.l4_off + sizeof(struct udphdr) + sizeof(struct dp_ping),
 			       &relay_idx, sizeof(relay_idx)))
 		return DP_STOP(DP_R_PING_STRAY, TC_ACT_SHOT);

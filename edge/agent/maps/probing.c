@@ -70,6 +70,9 @@ static void send_bypass_pings(const struct agent *a, const struct prober_peer *r
 	const struct probed *relay[AGENT_RELAYS_MAX];
 	size_t count = 0;
 
+	/* A peer without edged keeps its own way back, which may be broken although this relay works. */
+	if (((const struct probed *)record)->is_headless)
+		r.form = DP_PING_BYPASS_OUT;
 	r.relay_idx = record->bypass.relay_idx;
 	if (r.relay_idx)
 		send_ping(a, record, r);
@@ -151,7 +154,7 @@ bool agent_ping_reply(struct agent *a, const struct gossip_addr *from, const uin
 	if (ping.magic_be != htonl(DP_PING_MAGIC_BE) || ping.kind_be != htonl(1) ||
 	    cookie.secret != p->secret)
 		return false;
-	if (ping.form_be == htonl(DP_PING_BYPASS) && len >= sizeof(struct bypass_ping))
+	if (DP_PING_IS_BYPASS(ntohl(ping.form_be)) && len >= sizeof(struct bypass_ping))
 		memcpy(&relay_idx, buf + sizeof(ping), sizeof(relay_idx));
 	if (relay_idx && relay_idx < DP_NODE_MAX)
 		prober_bypass_answer(&a->maps->probing.prober, &p->record, relay_idx, cookie.stamp,
@@ -293,6 +296,7 @@ void agent_probing_update(struct agent *a, const struct route_node *partner)
 		p->id = n->id;
 		memcpy(p->region, n->node.region, sizeof(p->region));
 		p->facts.may_bypass = n->state == GOSSIP_ALIVE;
+		p->is_headless = n->state == GOSSIP_HEADLESS;
 		p->facts.is_up = route_node_is_up(n);
 		/* A region that has only our summary knows our edges, but not all of our workers. */
 		p->facts.is_watched = !n->is_summary || a->cfg.self.is_edge;

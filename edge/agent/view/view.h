@@ -99,6 +99,7 @@ struct probed {
 	bool is_translated;	   /* the latest offers of both nodes agreed */
 	bool is_prefix_due;	   /* link/wg_peers.c is to restore the peer's allowed IPs */
 	bool is_region_unheard;	   /* only pings can tell whether its region still forwards */
+	bool is_headless;	   /* it forwards without its edged */
 	struct prober_facts facts;
 	struct transit tunnel;
 	struct resend_queue sought; /* the datagrams that searches have sent to it */
