@@ -613,7 +613,7 @@ struct dp_frag {
 	__u32 node_idx; /* WORKER_IN: away_idx of the flow; WORKER_OUT: the edge it goes back to */
 	__u32 seen_s;
 	__u32 count;	   /* fragments that followed */
-	__u16 drop;	   /* 1: the first one was not served, nor are these */
+	__u16 drop;	   /* not 0: the first one was not served, nor are these */
 	__u16 first_bytes; /* of the datagram, in the first one: no other may begin before them */
 	__u8 vip[16];	   /* WORKER_OUT */
 };

@@ -39,16 +39,25 @@ __noinline enum dp_step dp_frag_worker_in(void)
 	return DP_GO;
 }
 
+/* The host counts a dropped packet as a send error, which is evidence against its UDP backends. */
+enum dp_frag_drop { DP_FRAG_KEPT, DP_FRAG_DROPPED, DP_FRAG_DROPPED_QUIETLY };
+
+/* A redirect to no device frees the packet without an error. */
+static __always_inline int dp_drop_action(enum dp_frag_drop drop)
+{
+	return drop == DP_FRAG_DROPPED_QUIETLY ? (int)bpf_redirect(0, 0) : TC_ACT_SHOT;
+}
+
 /* Backend ->, a first fragment whose way back is in dp_work.back: remember it. Not 0: drop it. */
 /* Work: reads back, pkt; changes frag, frag_key. */
-__noinline int dp_frag_worker_note(__u32 is_dropped)
+__noinline int dp_frag_worker_note(enum dp_frag_drop drop)
 {
 	struct dp_work *w = dp_work_get();
 
 	if (!w)
 		return 1;
-	w->frag = (struct dp_frag){
-		.slot = w->back.slot, .node_idx = w->back.edge_idx, .drop = is_dropped};
+	w->frag =
+		(struct dp_frag){.slot = w->back.slot, .node_idx = w->back.edge_idx, .drop = drop};
 	dp_addr_copy(w->frag.vip, w->back.vip);
 	return dp_frag_put(w, DP_FRAG_WORKER_OUT) ? 1 : 0;
 }
@@ -70,7 +79,7 @@ __noinline enum dp_step dp_frag_worker_out(void)
 	if (reason || !f)
 		return DP_STOP(reason, TC_ACT_SHOT);
 	if (f->drop)
-		return DP_STOP(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
+		return DP_STOP(DP_R_REPLY_FRAGMENT, dp_drop_action(f->drop));
 	w->back = (struct dp_back){.edge_idx = f->node_idx, .slot = f->slot};
 	dp_addr_copy(w->back.vip, f->vip);
 	return DP_GO;

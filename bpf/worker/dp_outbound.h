@@ -219,7 +219,8 @@ static __always_inline enum dp_step dp_outbound_out(struct __sk_buff *skb, struc
 
 	if (out == DP_IS_ORPHAN) /* the application can try the other family at once */
 		return dp_stop(dp_reject_tc(skb, w, DP_R_OUTBOUND_NO_EDGE));
-	if (out != DP_IS_PASS && w->pkt.frag && dp_frag_worker_note(out != DP_GO))
+	if (out != DP_IS_PASS && w->pkt.frag &&
+	    dp_frag_worker_note(out == DP_GO ? DP_FRAG_KEPT : DP_FRAG_DROPPED))
 		return DP_STOP(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
 	return out;
 }

@@ -272,13 +272,12 @@ static __always_inline enum dp_end dp_reply_counted(struct __sk_buff *skb, const
 /* Drops a packet together with its later fragments. */
 static __always_inline enum dp_end dp_reply_drop(const struct dp_work *w, __u32 reason)
 {
+	enum dp_frag_drop drop =
+		reason == DP_R_PROBE_ANSWER ? DP_FRAG_DROPPED_QUIETLY : DP_FRAG_DROPPED;
+
 	if (w->pkt.frag)
-		(void)dp_frag_worker_note(1);
-	/* The host would count a dropped answer as a send error, which is evidence against its UDP backends.
-	 * A redirect to no device frees the packet without an error. */
-	if (reason == DP_R_PROBE_ANSWER)
-		return DP_OUT(reason, bpf_redirect(0, 0));
-	return DP_OUT(reason, TC_ACT_SHOT);
+		(void)dp_frag_worker_note(drop);
+	return DP_OUT(reason, dp_drop_action(drop));
 }
 
 /* The whole of a reply hook, once dp_work.pkt is filled in. */
@@ -308,7 +307,7 @@ __noinline enum dp_end dp_reply(struct __sk_buff *skb, __u32 hook)
 		out = dp_icmp_worker_out(skb);
 	else if (kind == DP_BACK_NOT)
 		out = DP_IS_PASS;
-	else if (w->pkt.frag && dp_frag_worker_note(0))
+	else if (w->pkt.frag && dp_frag_worker_note(DP_FRAG_KEPT))
 		out = dp_stop(DP_OUT(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT));
 	if (out == DP_IS_PASS && dp_has_outbound()) {
 		out = dp_outbound_out(skb, w);

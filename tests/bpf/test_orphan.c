@@ -108,6 +108,7 @@ static void expect_fragments_dropped(struct bf *b, struct bf_in in, uint32_t rea
 	in.pkt.frag_no = 1;
 	bf_run(b, BF_UP_OUT, &in, &out);
 	bf_expect_reason(b, DP_R_REPLY_FRAGMENT, "the second fragment");
+	assert_int_equal(out.retval, reason == DP_R_PROBE_ANSWER ? ACT_REDIRECT : ACT_SHOT);
 }
 
 /* Makes the programs expect the answer to a UDP probe. */
