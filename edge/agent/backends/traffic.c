@@ -130,6 +130,10 @@ void agent_traffic_signal(const struct dp_signal *s, void *arg)
 		(void)observe(o, agent_now_ms(a)); /* earlier answers must not clear the fault */
 	if (s->kind == DP_SIGNAL_HOST)
 		agent_exam_unreachable(o, p);
+	/* An unreachable pod is no closed port, and the probes of TCP find it. */
+	if (s->kind == DP_SIGNAL_HOST && s->l4_proto == IPPROTO_TCP &&
+	    model_is_node_port(&o->model.port_map))
+		return;
 	verdict_port_note_refusal(&p->record, &client);
 	agent_own_wake(o);
 	agent_exam_refusal(o, p, &client);
