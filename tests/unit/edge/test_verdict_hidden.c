@@ -318,8 +318,9 @@ static void test_a_mute_application_that_restarts_and_stays_mute_keeps_its_fault
 	assert_int_equal(port.fault, FAULT_MUTE);
 	run(&closed, 2000, true);
 	assert_int_equal(port.fault, FAULT_CLOSED);
+	/* An examination may find the new socket before the next client does. */
 	for (unsigned ms = 0; ms < 5000; ms += STEP_MS) {
-		step(&mute, true);
+		step(&mute, ms > 2 * VERDICT_ROUND_MS);
 		assert_int_not_equal(port.fault, FAULT_NONE);
 	}
 	serve(0);
