@@ -45,10 +45,11 @@ void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct 
 		relation.is_near || (p->history && verdict_history_is_imported(p->history));
 	float share = model_served_share(has_same_flows ? c->shares : c->import_shares, port_idx);
 	/* An older release publishes neither its prompt ports nor whether its limit hands over flows. */
-	bool may_select = relation.has_limit && c->serving_ports && !c->prompt_ports;
+	bool is_old = c->serving_ports && !c->prompt_ports;
 	struct verdict_sibling *s = &p->sibling;
 
-	s->is_selecting |= c->is_selecting || may_select;
+	s->is_selecting |=
+		c->is_selecting || (relation.has_limit && (is_old || relation.is_unheard));
 	s->has_failed |= c->is_faulty && (c->prompt_ports >> port_idx & 1);
 	/* A port that has never replied has no other measure, so any sibling that has just left gives it one. */
 	if (c->is_faulty || (relation.is_unused && !p->past.replied_ms))

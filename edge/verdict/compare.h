@@ -21,6 +21,7 @@ struct verdict_relation {
 	bool is_standby; /* it may be another application, such as a page that answers everything */
 	bool is_light;	 /* its weight gives it too few flows for a comparison */
 	bool has_limit;	 /* on its connections */
+	bool is_unheard; /* its health record may be out of date */
 	bool is_unused;	 /* failing or drained */
 };
 

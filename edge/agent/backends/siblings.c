@@ -73,6 +73,7 @@ struct verdict_siblings agent_siblings_compare(struct own_backend *o)
 			.is_light = route_needs_yield(o->model.weight, b->backend.weight,
 						      VERDICT_YIELD_MAX_PCT),
 			.has_limit = b->backend.intake.max_conns != 0,
+			.is_unheard = n->state == GOSSIP_HEADLESS,
 			.is_unused = !is_good};
 
 		if (!is_sibling(o, b) || !n->node.has_forwarder || !route_node_is_up(n))

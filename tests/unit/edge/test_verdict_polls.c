@@ -28,21 +28,26 @@ static void test_a_full_sibling_may_hand_over_only_long_polls(void **state)
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
 }
 
-static void test_an_older_sibling_with_a_limit_may_hand_over_only_long_polls(void **state)
+static enum fault examine_beside(struct model_comparison told, struct verdict_relation relation)
 {
-	const struct model_comparison older = {.serving_ports = 1};
+	begin_shortfall(0);
+	verdict_hear_sibling(&port, 0, &told, relation);
+	port.round.sign[DP_SIGN_PROBE_ANSWERED] = port.round.sign[DP_SIGN_ACCEPTED] = 1;
+	port.share.since_ms = port.past.requested_ms = now_ms;
+	return verdict_examine(&port, &(struct verdict_exam){ARRIVES}, now_ms).fault;
+}
+
+static void test_an_older_or_unheard_sibling_with_a_limit_may_hand_over_only_polls(void **state)
+{
+	const struct model_comparison older = {.serving_ports = 1}, nothing = {0};
+	const struct verdict_relation plain = {0}, limited = {.has_limit = true};
+	const struct verdict_relation unheard = {.has_limit = true, .is_unheard = true};
 
 	(void)state;
-	for (int has_limit = 0; has_limit <= 1; has_limit++) {
-		begin_shortfall(0);
-		verdict_hear_sibling(&port, 0, &older,
-				     (struct verdict_relation){.has_limit = has_limit});
-		port.round.sign[DP_SIGN_PROBE_ANSWERED] = port.round.sign[DP_SIGN_ACCEPTED] = 1;
-		port.share.since_ms = port.past.requested_ms = now_ms;
-		assert_int_equal(
-			verdict_examine(&port, &(struct verdict_exam){ARRIVES}, now_ms).fault,
-			has_limit ? FAULT_NONE : FAULT_PARTIAL);
-	}
+	assert_int_equal(examine_beside(older, plain), FAULT_PARTIAL);
+	assert_int_equal(examine_beside(older, limited), FAULT_NONE);
+	assert_int_equal(examine_beside(nothing, limited), FAULT_PARTIAL);
+	assert_int_equal(examine_beside(nothing, unheard), FAULT_NONE);
 }
 
 static enum fault examine_pinned_strangers(float sibling_share, bool has_given_up)
@@ -239,7 +244,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_a_full_sibling_may_hand_over_only_long_polls),
-		cmocka_unit_test(test_an_older_sibling_with_a_limit_may_hand_over_only_long_polls),
+		cmocka_unit_test(
+			test_an_older_or_unheard_sibling_with_a_limit_may_hand_over_only_polls),
 		cmocka_unit_test(test_pinned_strangers_may_send_only_long_polls),
 		cmocka_unit_test(test_a_fault_ends_when_half_of_its_waiting_flows_get_late_replies),
 		cmocka_unit_test(test_late_polls_do_not_prolong_a_failed_trial),
