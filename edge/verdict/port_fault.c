@@ -187,12 +187,13 @@ void verdict_port_restart(struct verdict_port *p, uint64_t now_ms)
 	const struct verdict_finding mute = {.fault = FAULT_MUTE, .needs_clients = true};
 	bool is_two_way = p->past.has_served_promptly || p->sibling.has_served;
 	/* The only backend keeps its clients, so the next one shows whether the restart has helped. */
-	bool awaits_client = p->restart.ignored >= FUTILE_RUN_FLOWS && !p->sibling.count &&
-			     now_ms < p->history->asked_ms + JUDGED_MS;
+	bool awaits_client = is_two_way && p->restart.ignored >= FUTILE_RUN_FLOWS &&
+			     !p->sibling.count && now_ms < p->history->asked_ms + JUDGED_MS;
 
-	if (is_two_way && (p->restart.asked >= FUTILE_RUN_FLOWS || awaits_client))
+	if ((is_two_way && p->restart.asked >= FUTILE_RUN_FLOWS) ||
+	    (awaits_client && p->history->asked_ms > p->past.refused_ms))
 		convict_at_once(p, mute, now_ms);
-	else
+	else if (!awaits_client)
 		verdict_port_clear(p);
 	p->restart.is_unproven = true;
 }
