@@ -104,7 +104,8 @@ class Flow(contextlib.AbstractContextManager):
         if client != self.source and self.service.case["place"] != "proxy":
             wrongs.add(("promise 6", f"{server} saw the client as {client}"))
         if copy != request.decode():
-            wrongs.add(("promise 6", f"{server} sent wrong content"))
+            text = f"{server} sent wrong content: {copy[:40]!r} for {request[:40]!r}"
+            wrongs.add(("promise 6", text))
         return server
 
 
