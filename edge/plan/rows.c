@@ -213,32 +213,48 @@ static bool was_down(const struct plan_work *w, size_t view_idx)
 	       (DP_BE_STATE(backend->word) == DP_BE_DEAD || node->value.state != DP_NODE_UP);
 }
 
-/* Marks the backends that this plan brings back, by dp_backend index. *ret_is_back stays NULL if there is none. */
-static int find_returning(const struct plan_work *w, const struct route_entry *e,
-			  bool **ret_is_back)
+/* What this plan does with a backend whose rows have used substitutes. */
+enum absence { WAS_UP, STAYS_DOWN, RETURNS };
+
+/* Fills a table by dp_backend index. *ret_absence stays NULL if all backends were up. */
+static int find_absent(const struct plan_work *w, const struct route_entry *e,
+		       uint8_t **ret_absence)
 {
-	for (size_t k = 0; k < e->used_count; k++) {
-		if (plan_node_state(&w->view->node[e->used_node[k]]) != DP_NODE_UP ||
-		    !was_down(w, e->used[k]))
+	for (const struct route_choice *c = e->choice; c < e->choice + e->choice_count; c++) {
+		bool is_up = route_backend_is_good(&w->view->backend[c->backend_idx]) &&
+			     plan_node_state(route_node_of(w->view, c)) == DP_NODE_UP;
+
+		if (!was_down(w, c->backend_idx))
 			continue;
-		if (!*ret_is_back)
-			*ret_is_back = calloc((size_t)w->old->sizes.backends + 1, sizeof(bool));
-		if (!*ret_is_back)
+		if (!*ret_absence)
+			*ret_absence = calloc((size_t)w->old->sizes.backends + 1, 1);
+		if (!*ret_absence)
 			return -ENOMEM;
-		(*ret_is_back)[w->backend_idx[e->used[k]]] = true;
+		(*ret_absence)[w->backend_idx[c->backend_idx]] = is_up ? RETURNS : STAYS_DOWN;
 	}
 	return 0;
 }
 
-/* An owner can fail and return between two plans. No table then names the substitute that has taken its new flows. */
+/* No table names the substitute that has taken a row's new flows, until its owner returns or is replaced. */
 static void inherit_substitute(const struct plan_work *w, const struct plan_block *old,
-			       const bool *is_back, uint32_t i, union plan_row *next)
+			       const uint8_t *absence, uint32_t i, union plan_row *next)
 {
+	uint32_t owner = plan_row_field(old, PLAN_OWNER, i);
+	/* Adopted maps may have any index. */
+	enum absence state = owner < w->old->sizes.backends ? absence[owner] : WAS_UP;
+	bool is_replaced = owner != next->row.owner;
+
+	if (state == WAS_UP || (state == STAYS_DOWN && !is_replaced))
+		return;
 	for (uint32_t try = 1; try <= DP_SUBST_TRIES; try++) {
 		uint32_t idx = plan_row_field(old, PLAN_OWNER, dp_row_subst(i, try, old->count));
+		uint32_t bits = plan_loser_at(w, idx).bits;
 
-		if (!plan_loser_at(w, idx).bits || is_back[idx])
+		if (!bits || absence[idx] != WAS_UP)
 			continue;
+		/* The new owner's node finds such flows in its own table. */
+		if (is_replaced && bits == plan_loser_at(w, next->row.owner).bits)
+			return;
 		add_former(w, idx, next);
 		next->past.changed_s = plan_second(w->now_ms);
 		return;
@@ -336,9 +352,9 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e,
 	bool is_any_cut = has_substitutes(w, e);
 	union plan_row *row = malloc(count * sizeof(*row));
 	uint64_t forget_ms = UINT64_MAX;
-	bool *is_back = NULL;
+	uint8_t *absence = NULL;
 
-	if (!row || (is_same && find_returning(w, e, &is_back))) {
+	if (!row || (is_same && find_absent(w, e, &absence))) {
 		free(row);
 		return -ENOMEM;
 	}
@@ -362,8 +378,8 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e,
 		} else if (old) {
 			inherit_all(w, old, i, count, keep_s, &next);
 		}
-		if (is_back && has.row.owner == next.row.owner && is_back[next.row.owner])
-			inherit_substitute(w, old, is_back, i, &next);
+		if (absence)
+			inherit_substitute(w, old, absence, i, &next);
 		if (drained || (missed & ~plan_loser_at(w, next.row.owner).bits)) {
 			next.row.formers |= drained | missed;
 			next.past.changed_s = plan_second(w->now_ms);
@@ -377,7 +393,7 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e,
 	}
 	*ret_rows = is_same ? plan_block_ref(old) : plan_block_pack(row, count);
 	*ret_forget_ms = forget_ms;
-	free(is_back);
+	free(absence);
 	free(row);
 	return *ret_rows ? 0 : -ENOMEM;
 }

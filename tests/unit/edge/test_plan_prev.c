@@ -459,6 +459,34 @@ static void test_diff_when_owner_was_down_between_plans_then_substitutes_are_for
 	}
 }
 
+static void test_diff_when_a_marked_owner_is_replaced_then_substitutes_are_formers(void **state)
+{
+	char key[MODEL_KEY_MAX];
+	uint32_t named = 0;
+	struct plan_op op;
+	struct edge g;
+
+	(void)state;
+	edge_init(&g, 4, 0);
+	step(&g, 0);
+	route_backend_key(&g.backend[1], key);
+	assert_true(plan_backend_down(g.s, &g.node[1].id, key, &op));
+	g.backend[1].health = MODEL_HEALTH_FAILING;
+	step(&g, 50);
+	for (uint32_t i = 0; i < g.rows; i++) {
+		uint32_t heir = 2, bits = 0;
+
+		for (uint32_t try = 1; g.owner_was[i] == 2 && heir == 2; try++)
+			heir = g.owner_was[dp_row_subst(i, try, g.rows)];
+		if (heir != 2 && heir != g.owner[i])
+			bits = dp_former_bits(plan_node_num(&g.node[heir - 1].id));
+		assert_int_equal(g.mem[DP_TABLE_OFFSET(g.svc.table) + i].formers, bits);
+		named += bits != 0;
+	}
+	assert_true(named > 0);
+	plan_state_free(g.s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -477,6 +505,8 @@ int main(void)
 		cmocka_unit_test(test_diff_when_tunnel_is_lossy_then_rows_remember_substitutes),
 		cmocka_unit_test(
 			test_diff_when_owner_was_down_between_plans_then_substitutes_are_formers),
+		cmocka_unit_test(
+			test_diff_when_a_marked_owner_is_replaced_then_substitutes_are_formers),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
