@@ -44,6 +44,23 @@ static void test_an_application_that_crashes_again_without_serving_stays_out(voi
 	}
 }
 
+/* A sibling of the last release does not say whether it has served promptly, and a faulty one is not asked. */
+static void test_a_crash_loop_without_a_past_stays_out_if_a_sibling_has_replied(void **state)
+{
+	const struct verdict_sibling siblings[] = {
+		{.count = 1, .is_serving = true}, {.count = 1, .has_failed = true}, {.count = 1}};
+
+	(void)state;
+	for (size_t i = 0; i < 3; i++) {
+		begin(listening->traits | FRESH);
+		port.sibling = siblings[i];
+		crash_and_listen(listening);
+		run(listening, 1000, true);
+		crash_and_listen(listening);
+		assert_int_equal(port.fault, i < 2 ? FAULT_MUTE : FAULT_NONE);
+	}
+}
+
 static void test_an_application_that_has_served_or_had_no_client_returns_at_once(void **state)
 {
 	(void)state;
@@ -344,6 +361,8 @@ int main(void)
 		cmocka_unit_test(test_an_application_that_crashes_again_without_serving_stays_out),
 		cmocka_unit_test(
 			test_an_application_that_has_served_or_had_no_client_returns_at_once),
+		cmocka_unit_test(
+			test_a_crash_loop_without_a_past_stays_out_if_a_sibling_has_replied),
 		cmocka_unit_test(test_a_stuck_listener_is_a_fault_until_its_queue_shrinks),
 		cmocka_unit_test(test_a_passing_check_ends_a_silence_but_no_partial_loss),
 		cmocka_unit_test(test_busy_listeners_are_not_stuck),
