@@ -471,11 +471,14 @@ static bool has_own_counters(const struct verdict_port *p, const struct verdict_
 	return p->l4_proto == IPPROTO_UDP && x->is_guest && x->socket == VERDICT_SOCKET_FOUND;
 }
 
-/* A container's counters name the hop only in an examination with new flows, so an earlier one of this shortfall can stand in. */
-static enum fault container_stop(const struct verdict_port *p, const struct verdict_exam *x)
+/* Only an examination with new UDP flows shows where they stop, so an earlier one of this shortfall can stand in. */
+static enum fault udp_stop(const struct verdict_port *p, const struct verdict_exam *x)
 {
 	if (!p->round.sign[DP_SIGN_OPENED])
 		return p->past.stop_ms > p->share.since_ms ? p->past.stop : FAULT_NONE;
+	if (!x->is_guest)
+		return x->is_selective && unreplied(p, x) == FAULT_MUTE ? FAULT_BLOCKED
+									: unreplied(p, x);
 	if (x->filtered)
 		return FAULT_BLOCKED;
 	return x->udp_received ? unreplied(p, x) : FAULT_NONE;
@@ -487,9 +490,9 @@ static bool is_filtering(const struct verdict_port *p, const struct verdict_exam
 	if (p->l4_proto == IPPROTO_TCP)
 		return p->past.unaccepted_ms > p->share.since_ms && !x->is_selective &&
 		       !has_backlog(x) && !p->silence.findings;
-	if (x->is_guest)
-		return x->filtered || container_stop(p, x) == FAULT_BLOCKED;
-	return x->is_selective || verdict_shortfall_has_refusals(p);
+	if (udp_stop(p, x) == FAULT_BLOCKED)
+		return true;
+	return x->is_guest ? x->filtered : x->is_selective || verdict_shortfall_has_refusals(p);
 }
 
 /* Names the fault of a proven shortfall that the probes do not explain. FAULT_NONE: the clients are turned away on purpose, or it is too early to tell. */
@@ -506,7 +509,7 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 	if (is_filtering(p, x) && !p->share.is_witnessed && p->past.replied_ms)
 		return FAULT_NONE;
 	if (has_own_counters(p, x) && !udp_requests(p, x))
-		return p->share.served ? FAULT_NONE : container_stop(p, x);
+		return p->share.served ? FAULT_NONE : udp_stop(p, x);
 	if (p->share.served)
 		return partial_cause(p, x);
 	if (x->is_selective) /* the clients of a failed sibling belong on every allow list */
@@ -559,7 +562,7 @@ struct verdict_finding verdict_examine(const struct verdict_port *p, const struc
 	}
 	if (p->l4_proto == IPPROTO_UDP && x->socket == VERDICT_SOCKET_FOUND &&
 	    p->round.sign[DP_SIGN_OPENED])
-		found.stop = x->is_guest ? container_stop(p, x) : unreplied(p, x);
+		found.stop = udp_stop(p, x);
 	found.is_shortfall = is_shortfall;
 	found.has_received = !found.fault && p->silence.requests &&
 			     (x->socket == VERDICT_SOCKET_FOUND || is_check_answered(p, x));

@@ -300,6 +300,26 @@ static void test_an_earlier_examination_names_the_hop_of_a_host_without_requests
 	assert_int_equal(verdict_examine(&port, &idle, now_ms).fault, FAULT_MUTE);
 }
 
+static void test_a_host_is_not_blamed_when_its_allow_list_goes_after_the_strangers(void **state)
+{
+	const struct scene dropped = {.traits = UDP | NO_PROBES | STRANGER,
+				      .exam = {ARRIVES, .is_selective = true}};
+	const struct verdict_exam open = {ARRIVES};
+
+	(void)state;
+	begin(UDP | SIBLING);
+	add_busy_sibling();
+	for (unsigned ms = 0; ms < 10000; ms += STEP_MS)
+		step(&dropped, true);
+	assert_true(verdict_falls_short(&port));
+	assert_int_equal(port.fault, FAULT_NONE);
+	verdict_port_exam_begin(&port, now_ms);
+	assert_int_equal(verdict_examine(&port, &open, now_ms).fault, FAULT_NONE);
+
+	port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_REQUEST] = 1;
+	assert_int_equal(verdict_examine(&port, &open, now_ms).fault, FAULT_MUTE);
+}
+
 static void test_send_errors_between_examinations_name_the_hop(void **state)
 {
 	static const struct {
@@ -490,6 +510,8 @@ int main(void)
 			test_an_earlier_examination_names_the_hop_of_a_container_without_requests),
 		cmocka_unit_test(
 			test_an_earlier_examination_names_the_hop_of_a_host_without_requests),
+		cmocka_unit_test(
+			test_a_host_is_not_blamed_when_its_allow_list_goes_after_the_strangers),
 		cmocka_unit_test(test_send_errors_between_examinations_name_the_hop),
 		cmocka_unit_test(test_the_rate_limit_of_icmp_errors_does_not_acquit_a_nat_rule),
 		cmocka_unit_test(test_an_answer_to_another_address_does_not_overrule_the_clients),
