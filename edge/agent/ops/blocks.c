@@ -59,18 +59,28 @@ void agent_blocks_tick(struct agent *a)
 
 void agent_block_problems(const struct own_backend *o, struct problem_list *l)
 {
-	if (o->model.is_outbound && !agent_service_find(o->agent, o->model.service))
+	const struct model_service *s;
+	struct model_backend b;
+
+	if (!o->model.is_outbound)
+		return;
+	s = agent_service_find(o->agent, o->model.service);
+	if (!s) {
 		problem_add(l, PROBLEM_OUTBOUND_UNAVAILABLE,
 			    PROBLEM_OF(.service = o->model.service, .item = o->key),
 			    "outbound traffic of backend %s fails: its service does not exist; "
 			    "remove the backend, or add the service",
 			    o->key);
-	for (uint8_t family = 4; o->model.is_outbound && family <= 6; family += 2) {
-		struct route_exit x = agent_outbound_exit(o->agent, &o->model, family);
+		return;
+	}
+	b = o->model;
+	if (!b.block.lo) /* a new backend gets its block in one of the next ticks */
+		b.block = route_block_choose(&o->agent->world->view, s, &b);
+	for (uint8_t family = 4; family <= 6; family += 2) {
+		struct route_exit x = agent_outbound_exit(o->agent, &b, family);
 		struct err e;
 
-		if ((o->model.block.lo || !o->agent->world->needs_blocks) &&
-		    route_exit_error(&x, &e))
+		if (route_exit_error(&x, &e))
 			problem_add(l, PROBLEM_OUTBOUND_UNAVAILABLE,
 				    PROBLEM_OF(.service = o->model.service, .item = o->key,
 					       .vip = x.vip),

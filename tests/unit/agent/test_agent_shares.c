@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* A node that shares its address: which ports the host keeps, and what reaches the maps. */
+#include <sys/param.h>
+
 #define FAKE_CONFIGURE configure
 #include "edge/agent/agent.h"
 
@@ -320,12 +322,39 @@ static void test_block_when_its_backend_is_unused_then_its_free_ports_lead_to_it
 	node_stop(*state);
 }
 
+/* The backend is added after the last computation, so no tick has looked for its block yet. */
+static void test_block_when_it_is_not_chosen_yet_then_no_lack_is_reported(void **state)
+{
+	struct own_backend added = {.model = backend("mail", "10.0.0.9", 25)};
+	struct problem_list problems = {0};
+
+	begin(*state);
+	hear_service("mail", PLACEHOLDER, IPPROTO_TCP, 25, 25, true);
+	added.agent = current->agent;
+	added.model.is_outbound = true;
+	agent_block_problems(&added, &problems);
+	assert_int_equal(problems.count, 0);
+	for (unsigned lo = MODEL_BLOCK_PORTS; lo <= UINT16_MAX; lo += MODEL_RANGE_MAX) {
+		char name[16];
+
+		snprintf(name, sizeof(name), "game%u", lo);
+		hear_service(name, PLACEHOLDER, IPPROTO_UDP, (uint16_t)lo,
+			     (uint16_t)MIN(lo + MODEL_RANGE_MAX - 1, UINT16_MAX), true);
+	}
+	agent_block_problems(&added, &problems);
+	assert_int_equal(problems.count, 1);
+	assert_int_equal(problems.entry[0].id, PROBLEM_OUTBOUND_UNAVAILABLE);
+	problem_list_clear(&problems);
+	node_stop(*state);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_block_when_its_backend_is_unused_then_its_free_ports_lead_to_it),
+		TEST(test_block_when_it_is_not_chosen_yet_then_no_lack_is_reported),
 		TEST(test_add_when_the_host_needs_the_port_then_refused),
 		TEST(test_record_when_it_names_the_hosts_ports_then_they_stay_the_hosts),
 		TEST(test_relay_when_it_listens_before_the_routes_exist_then_port_is_served),
