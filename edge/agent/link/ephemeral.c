@@ -3,6 +3,7 @@
  * describes the rules. */
 #include <sodium.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "edge/agent/link/peers.h"
 #include "edge/base/log.h"
@@ -82,6 +83,7 @@ static enum gossip_tenure tenure_of(const struct agent *a, const struct gossip_m
 				    const struct census *c)
 {
 	uint64_t now_ms = agent_now_ms(a), met_ms = a->link->ephemeral.met_ms;
+	uint64_t missed_ms = MAX(m->since_ms, a->link->ephemeral.cut_off_ms);
 	uint32_t ephemeral_s = ephemeral_s_of(a, m);
 
 	if (!ephemeral_s || m->is_removed)
@@ -94,9 +96,8 @@ static enum gossip_tenure tenure_of(const struct agent *a, const struct gossip_m
 				       now_ms >= met_ms + CONFIRM_MS
 			       ? GOSSIP_FORGOTTEN
 			       : GOSSIP_EPHEMERAL;
-	return now_ms >= m->since_ms + 1000ull * ephemeral_s || has_successor(a, m)
-		       ? GOSSIP_FORGOTTEN
-		       : GOSSIP_DORMANT;
+	return now_ms >= missed_ms + 1000ull * ephemeral_s || has_successor(a, m) ? GOSSIP_FORGOTTEN
+										  : GOSSIP_DORMANT;
 }
 
 /* The store reports its own failures. */
@@ -202,6 +203,8 @@ void agent_ephemeral_update(struct agent *a)
 	c = take_census(a);
 	if (c.is_met && !s->met_ms)
 		s->met_ms = agent_now_ms(a);
+	if (a->view->contact == ROUTE_ALONE) /* its own line has probably failed */
+		s->cut_off_ms = agent_now_ms(a);
 	if (c.has_ephemeral)
 		update_members(a, &c);
 	agent_pump(a);

@@ -69,6 +69,7 @@ struct agent_edge_drain {
 struct agent_ephemeral {
 	bool is_due;	      /* a member's state has changed */
 	uint64_t met_ms;      /* when another member was first heard; 0 = not yet */
+	uint64_t cut_off_ms;  /* when this node was last cut off from all others */
 	uint64_t searched_ms; /* agent.record_ms at the last search for records without a member */
 	uint64_t return_ms;   /* of the next attempt to return; 0 = none is needed */
 	struct problem_list failure; /* of the last attempt, while another one is needed */

@@ -9,15 +9,20 @@
 #define FAKE_CONFIGURE(c) ((c)->self.capabilities = MODEL_KNOWS_FLEET)
 #include "tests/unit/agent/agent_fake.h"
 
+static void set_state(struct member *m, enum gossip_state state)
+{
+	current->core->members->state_count[m->state]--;
+	current->core->members->state_count[state]++;
+	m->state = state;
+	m->since_ms = now_ms;
+}
+
 static struct member *add_silent_member(uint8_t key, enum gossip_state state)
 {
 	struct node_id id = add_member(key, "r1");
 	struct member *m = member_get(current->core, &id);
 
-	current->core->members->state_count[m->state]--;
-	current->core->members->state_count[state]++;
-	m->state = state;
-	m->since_ms = now_ms;
+	set_state(m, state);
 	return m;
 }
 
@@ -28,24 +33,62 @@ static bool is_member_after(uint64_t ms, const struct node_id *id)
 	return member_get(current->core, id);
 }
 
+static void hear_node(uint8_t key, const struct node_id *id, uint32_t ephemeral_s)
+{
+	struct model_node record = {
+		.region = "r1", .capabilities = MODEL_KNOWS_FLEET, .ephemeral_s = ephemeral_s};
+	uint8_t value[RECORD_VALUE_MAX];
+
+	snprintf(record.name, sizeof(record.name), "n%u", key);
+	assert_int_equal(ip_parse("10.80.0.0", &record.mesh_addr), 0);
+	record.mesh_addr.b[15] = key;
+	hear(id, MODEL_KIND_NODE, "node", value, model_node_encode(&record, value, sizeof(value)));
+}
+
 /* A node that has not forgotten an ephemeral node yet can send its member record back, without its other records. */
 static void test_member_when_dead_without_records_then_forgotten(void **state)
 {
-	struct model_node record = {.name = "n3", .region = "r1"};
-	uint8_t value[RECORD_VALUE_MAX];
 	struct node_id bare, permanent;
 
 	node_start(*state, false);
 	bare = add_silent_member(2, GOSSIP_DEAD)->id;
 	permanent = add_silent_member(3, GOSSIP_DEAD)->id;
 	assert_true(is_member_after(5000, &permanent));
-	record.capabilities = MODEL_KNOWS_FLEET;
-	assert_int_equal(ip_parse("10.80.0.3", &record.mesh_addr), 0);
-	hear(&permanent, MODEL_KIND_NODE, "node", value,
-	     model_node_encode(&record, value, sizeof(value)));
+	hear_node(3, &permanent, 0);
 	assert_true(is_member_after(5000, &bare));
 	assert_false(is_member_after(5000, &bare));
 	assert_true(is_member_after(600000, &permanent));
+	node_stop(*state);
+}
+
+static void test_member_when_this_node_is_cut_off_then_the_wait_begins_at_its_return(void **state)
+{
+	struct node_id ephemeral, permanent;
+
+	node_start(*state, false);
+	ephemeral = add_silent_member(2, GOSSIP_DEAD)->id;
+	permanent = add_silent_member(3, GOSSIP_DEAD)->id;
+	hear_node(2, &ephemeral, 120);
+	hear_node(3, &permanent, 0);
+	assert_int_equal(agent_world_renew(current->agent), 0);
+	assert_int_equal(current->agent->view->contact, ROUTE_ALONE);
+	assert_true(is_member_after(600000, &ephemeral));
+	set_state(member_get(current->core, &permanent), GOSSIP_ALIVE);
+	assert_int_equal(agent_world_renew(current->agent), 0);
+	assert_true(is_member_after(119000, &ephemeral));
+	assert_false(is_member_after(1000, &ephemeral));
+	node_stop(*state);
+}
+
+static void test_member_when_the_only_permanent_node_is_alone_then_forgotten(void **state)
+{
+	struct node_id ephemeral;
+
+	node_start(*state, false);
+	ephemeral = add_silent_member(2, GOSSIP_DEAD)->id;
+	hear_node(2, &ephemeral, 120);
+	assert_int_equal(agent_world_renew(current->agent), 0);
+	assert_false(is_member_after(120000, &ephemeral));
 	node_stop(*state);
 }
 
@@ -177,6 +220,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(test_member_when_dead_without_records_then_forgotten),
+		CASE(test_member_when_this_node_is_cut_off_then_the_wait_begins_at_its_return),
+		CASE(test_member_when_the_only_permanent_node_is_alone_then_forgotten),
 		CASE(test_query_when_a_headless_node_has_a_bypass_then_it_is_sent),
 		CASE(test_query_when_the_relay_is_headless_then_the_quickest_node_takes_over),
 		CASE(test_query_when_a_live_relay_brings_no_reply_then_others_are_tried),
