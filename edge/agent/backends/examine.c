@@ -303,7 +303,7 @@ static void note_counters(const struct own_backend *o, struct own_port *p, const
 					     now_ms);
 }
 
-static void exam_begin(struct own_backend *o, struct own_port *p, uint64_t now_ms)
+static void exam_begin(struct own_backend *o, struct own_port *p, bool is_urgent, uint64_t now_ms)
 {
 	uint32_t sport = p->exam_sport ? p->exam_sport + 2u : 2 * randombytes_random();
 	struct verdict_port *r = &p->record;
@@ -319,13 +319,15 @@ static void exam_begin(struct own_backend *o, struct own_port *p, uint64_t now_m
 					now_ms + MAX(VERDICT_ROUND_MS,
 						     EXAM_COST_MS * o->agent->backends->exam_count),
 				.silence_ms = r->silence.since_ms,
-				.seq = randombytes_random()};
+				.seq = randombytes_random(),
+				.is_urgent = is_urgent};
 	x->socket = inspect(o, p, &x->before);
 	if (x->socket == VERDICT_SOCKET_FOUND)
 		note_counters(o, p, &x->before, now_ms);
 	verdict_port_exam_begin(r, now_ms);
-	/* If only strangers go unserved, their address tells an allow list from a mute application. */
-	if (r->l4_proto == IPPROTO_UDP && !r->share.is_witnessed &&
+	/* If only strangers go unserved, their address tells an allow list from a mute application.
+	 * An urgent examination ends at the first refusal, so it must begin with a served client. */
+	if (r->l4_proto == IPPROTO_UDP && !is_urgent && !r->share.is_witnessed &&
 	    r->share.shortfall == VERDICT_SHARE_FELL)
 		add_source(x, &r->past.stranger);
 	/* Without replies or a visible socket, only the check's datagram shows which clients are admitted. */
@@ -489,7 +491,7 @@ void agent_exam_tick(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 		exam_step(o, p, now_ms);
 	if (!p->exam && b->inspections_left && verdict_port_wants_exam(&p->record, now_ms)) {
 		b->inspections_left--;
-		exam_begin(o, p, now_ms);
+		exam_begin(o, p, false, now_ms);
 	}
 	if (b->inspections_left > (p->record.group.suspects ? 0 : RESERVED_INSPECTIONS) &&
 	    verdict_port_wants_queues(&p->record, now_ms)) {
@@ -552,7 +554,7 @@ void agent_exam_unreachable(struct own_backend *o, struct own_port *p)
 	if (!verdict_note_unreachable(&p->record, now_ms))
 		return;
 	exam_stop(o, p, false); /* its probes may be older than the NAT rule */
-	exam_begin(o, p, now_ms);
+	exam_begin(o, p, false, now_ms);
 }
 
 /* Records a refusal of a node port. One pod's exit must not move the flows of the node's other pods. */
@@ -583,8 +585,6 @@ void agent_exam_refusal(struct own_backend *o, struct own_port *p, const struct 
 		exam_stop(o, p, p->exam != NULL);
 		verdict_port_convict(&p->record, found, now_ms);
 	} else if (found.is_undecided && !p->exam && now_ms >= p->record.examine_ms) {
-		exam_begin(o, p, now_ms);
-		if (p->exam)
-			p->exam->is_urgent = true;
+		exam_begin(o, p, true, now_ms);
 	}
 }

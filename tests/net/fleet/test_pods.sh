@@ -21,6 +21,7 @@ faults=(
 	'calm-allow-list-reject,protocol=udp,app=one-way'
 	{input-drop-one-port,'bridge-drop,family=6',calm-only-network-policy},protocol=udp,app=one-way,pods=visible
 	'calm-only-network-policy,protocol=udp,pods=visible'
+	calm-only-allow-list-reject,protocol=udp,vip=shared,pods=visible,check=request,draw={1,2,3,4}
 )
 # The pods' refusals must not hide the send errors of an application on their host.
 neighbours='fault=postrouting-drop,protocol=udp,check=request place=kubernetes,fault=app-quits,scope=region,far=none'
