@@ -120,7 +120,8 @@ __noinline enum dp_step dp_parts_join(struct __sk_buff *skb)
 		if (!bpf_map_lookup_elem(&dp_parts, &h))
 			return DP_STOP(DP_R_PART_STORED, TC_ACT_STOLEN);
 	}
-	for (__u32 i = 0; i < DP_PARTS_MAX && i < h.count; i++, off = skb->len) {
+	/* The verifier forgets a 32-bit counter that clang 13 keeps in half of a stack slot. */
+	for (__u64 i = 0; i < DP_PARTS_MAX && i < h.count; i++, off = skb->len) {
 		h.idx = i;
 		part = bpf_map_lookup_elem(&dp_parts, &h);
 		/* The deletion fails if another CPU has taken or evicted the part during the copy. */

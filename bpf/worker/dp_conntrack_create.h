@@ -192,7 +192,8 @@ __noinline int dp_rev_continues(const struct dp_flow_rev *fresh, const struct dp
 }
 
 /* Claims a reverse key for a new flow; hop.cport_be says which. Nobody's key first, then that of a flow that is over.
- * Returns 0 or the reason to drop. The verifier of Linux 6.1 loses track of `try` if the loop skips an attempt. */
+ * Returns 0 or the reason to drop. The verifier of Linux 6.1 loses track of `try` if the loop skips an attempt.
+ * With clang 13, the verifier also loses track of a 32-bit `try`. */
 static __noinline enum dp_reason dp_rev_claim(struct dp_work *w)
 {
 	struct dp_local *l = dp_local_get(w->hop.slot);
@@ -200,7 +201,7 @@ static __noinline enum dp_reason dp_rev_claim(struct dp_work *w)
 
 	if (!l)
 		return DP_R_TOKEN_UNKNOWN;
-	for (__u32 try = 0; try < 2 * DP_PORT_TRIES; try++) {
+	for (__u64 try = 0; try < 2 * DP_PORT_TRIES; try++) {
 		enum dp_stand over = try < DP_PORT_TRIES ? DP_STAND_NOT : DP_STAND_OVER;
 		struct dp_flow_rev *r;
 
