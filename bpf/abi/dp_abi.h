@@ -662,8 +662,7 @@ enum dp_ping_form {
 	DP_PING_XLAT = 6,   /* becomes an offer of dp_xlat_abi.h, which has no reply */
 	DP_PING_XLAT_AGREED = 7,
 	DP_PING_BYPASS = 8, /* like TUNNEL, through the node whose index (__u32) follows the ping */
-	DP_PING_BYPASS_OUT =
-		9, /* like BYPASS, but it returns on the way that the peer's traffic takes */
+	DP_PING_BYPASS_OUT = 9, /* like BYPASS, but it returns as the peer's traffic does */
 };
 #define DP_PING_IS_BYPASS(form) ((form) == DP_PING_BYPASS || (form) == DP_PING_BYPASS_OUT)
 
