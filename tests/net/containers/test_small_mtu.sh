@@ -32,7 +32,8 @@ for place in 'on the edge:81' 'on a worker:82'; do
 	ok '... and so do large IPv4 fragments' echoes c $VIP "$port" 4000
 	ok "... also from the edge's own programs" echoes e $VIP "$port" 4000
 	for vip in $VIP $VIP6; do
-		lab_in c bash -c "head -c 1320 /dev/zero >/dev/udp/$vip/$port"
+		# Linux ignores an ICMP error for a closed socket, so the client waits for the error.
+		head -c 1320 /dev/zero | udp_ask c "$vip" "$port" >/dev/null 2>&1
 		ok "... a client of $vip learns the MTU" soon knows_mtu "$vip"
 		ok '... and its next datagram arrives' echoes c "$vip" "$port" 1320
 	done
