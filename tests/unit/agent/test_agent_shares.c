@@ -325,14 +325,16 @@ static void test_block_when_its_backend_is_unused_then_its_free_ports_lead_to_it
 /* The backend is added after the last computation, so no tick has looked for its block yet. */
 static void test_block_when_it_is_not_chosen_yet_then_no_lack_is_reported(void **state)
 {
-	struct own_backend added = {.model = backend("mail", "10.0.0.9", 25)};
+	struct own_backend *added = calloc(1, sizeof(*added) + 1); /* with an empty key */
 	struct problem_list problems = {0};
 
 	begin(*state);
 	hear_service("mail", PLACEHOLDER, IPPROTO_TCP, 25, 25, true);
-	added.agent = current->agent;
-	added.model.is_outbound = true;
-	agent_block_problems(&added, &problems);
+	assert_non_null(added);
+	added->agent = current->agent;
+	added->model = backend("mail", "10.0.0.9", 25);
+	added->model.is_outbound = true;
+	agent_block_problems(added, &problems);
 	assert_int_equal(problems.count, 0);
 	for (unsigned lo = MODEL_BLOCK_PORTS; lo <= UINT16_MAX; lo += MODEL_RANGE_MAX) {
 		char name[16];
@@ -341,10 +343,11 @@ static void test_block_when_it_is_not_chosen_yet_then_no_lack_is_reported(void *
 		hear_service(name, PLACEHOLDER, IPPROTO_UDP, (uint16_t)lo,
 			     (uint16_t)MIN(lo + MODEL_RANGE_MAX - 1, UINT16_MAX), true);
 	}
-	agent_block_problems(&added, &problems);
+	agent_block_problems(added, &problems);
 	assert_int_equal(problems.count, 1);
 	assert_int_equal(problems.entry[0].id, PROBLEM_OUTBOUND_UNAVAILABLE);
 	problem_list_clear(&problems);
+	free(added);
 	node_stop(*state);
 }
 
