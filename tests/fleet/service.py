@@ -8,11 +8,12 @@ import os
 import pathlib
 import random
 import re
+import select
 import subprocess
 import time
 
 from clients import Stream
-from mesh import EDGE, HOME, OUT, REGIONS, Failure, run, wait_until
+from mesh import EDGE, HOME, OUT, REGIONS, WAIT_S, Failure, run, wait_until
 from pods import Pod
 
 # The names that the commands of faults use, for IPv4 and for IPv6. Each service has a
@@ -168,6 +169,10 @@ class Backend:
         pipe = subprocess.PIPE
         process = subprocess.Popen(words, stdin=pipe, stdout=pipe, bufsize=0, **files)
         self.service.callback(end, process)
+        output = select.poll()
+        output.register(process.stdout, select.POLLIN)
+        if not output.poll(WAIT_S * 1000):
+            raise Failure(f"{' '.join(words)}: it has printed nothing for {WAIT_S} s")
         line = process.stdout.readline()
         if not line or b": " in line:
             raise Failure(f"{' '.join(words)}: it has ended: {line}")

@@ -222,10 +222,10 @@ def vpn(space, *networks):
     """A VPN client whose server discards everything. Its routes end with its device."""
     routes = "".join(f"ip route add {net} dev vpn{{port}}; " for net in networks)
     script = (
-        "(until ip link set vpn{port} up 2>/dev/null; do sleep 0.05; done; "
+        "(until ip -o link show up | grep -q ' vpn{port}:'; do sleep 0.05; done; "
         + routes
         + "echo ready) & "
-        + "exec socat -u TUN:172.29.0.{host}/32,tun-name=vpn{port} /dev/null"
+        + "exec socat -u TUN:172.29.0.{host}/32,tun-name=vpn{port},up /dev/null"
     )
     return program(space, "sh", "-ec", script)
 
