@@ -204,6 +204,7 @@ struct window {
 	bool is_ongoing;      /* the newest span is short */
 	bool is_mixed;	      /* a flow was served before the last short span */
 	float seconds;	      /* of all its spans */
+	float onset;	      /* unserved flows of `before` with which the fall may have begun */
 	float kept_seconds;   /* each weighted by the share of flows that the port has kept */
 	size_t span_count;
 	float spans, spans_before;	       /* as a measure of time with traffic */
@@ -348,7 +349,7 @@ static bool may_be_lull(const struct window *w)
 {
 	float scale = w->kept_seconds / MAX(w->before.seconds, 1);
 	float prompt = scale * (w->before.served - w->before.late);
-	float usual = MAX(scale * w->before.asked, prompt), unserved = usual - prompt;
+	float usual = MAX(scale * (w->before.asked - w->onset), prompt), unserved = usual - prompt;
 	float added = w->counts.asked - (w->counts.served - w->counts.late) - unserved;
 
 	if (2 * prompt <= unserved || added >= fminf(3 * sqrtf(unserved), prompt / 2))
@@ -440,6 +441,10 @@ static struct verdict_share describe_fall(const struct verdict_history *h, const
 static struct verdict_share judge_window(const struct verdict_history *h, struct window w,
 					 uint64_t now_ms)
 {
+	const struct verdict_span *previous = h->span + w.span_count;
+
+	if (w.span_count < h->span_count && previous->counts.served)
+		w.onset = MAX(previous->counts.asked - previous->counts.served, 0);
 	if (has_old_polls(h, &w)) {
 		w.counts.served -= w.counts.late;
 		w.counts.late = 0;

@@ -402,6 +402,33 @@ static void test_a_partial_loss_that_looks_like_a_lull_is_found_within_10_s(void
 	}
 }
 
+/* Four clients hold the places of a mute backend for 2.5 s each, and its siblings get the other flows. */
+static void test_the_bursts_that_a_limit_admits_are_no_lull(void **state)
+{
+	const uint64_t begin_ms = 100000, period_ms = 2500;
+
+	(void)state;
+	for (uint64_t fall_ms = begin_ms + 4000; fall_ms < begin_ms + 8000; fall_ms += 100) {
+		struct verdict_history h = {0};
+		uint64_t now_ms = begin_ms;
+		struct verdict_share s;
+
+		for (; now_ms < fall_ms + 8700; now_ms += 100) {
+			bool is_served = now_ms < fall_ms;
+			struct verdict_flows f = {.counts = {.asked = 1, .served = is_served},
+						  .witnesses = 1,
+						  .is_usual = true,
+						  .clients = {1, is_served, is_served}};
+
+			if (is_served || (now_ms - fall_ms) % period_ms < 400)
+				verdict_history_add(&h, &f, now_ms);
+		}
+		s = verdict_history_judge(&h, 0, 1, now_ms);
+		if (!verdict_share_is_proven(&s, false))
+			fail_msg("a fall after %lu ms is not proven", fall_ms - begin_ms);
+	}
+}
+
 static void test_junk_does_not_prolong_the_trial_of_a_mute_backend(void **state)
 {
 	const struct scene s = {"half is junk", REAL(12, 8), {STRANGERS(12, 20), JUNK}, .loss = 1};
@@ -472,6 +499,7 @@ int main(void)
 		cmocka_unit_test(test_a_loss_of_80_percent_is_mostly_found_within_15_rare_flows),
 		cmocka_unit_test(test_a_run_of_junk_at_the_heir_sends_no_clients_back),
 		cmocka_unit_test(test_a_partial_loss_that_looks_like_a_lull_is_found_within_10_s),
+		cmocka_unit_test(test_the_bursts_that_a_limit_admits_are_no_lull),
 		cmocka_unit_test(test_junk_does_not_prolong_the_trial_of_a_mute_backend),
 		cmocka_unit_test(test_a_mute_backend_yields_no_rare_flow_that_the_proof_needs),
 	};
