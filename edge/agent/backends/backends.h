@@ -127,6 +127,7 @@ struct backends_state {
 	bool is_proxy_exposed;		 /* by that answer, its ports admit everyone */
 	size_t proxy_answer_count;	 /* of its rules */
 	uint64_t proxy_answer_ms;
+	bool knows_proxy_ports; /* it has answered, is absent, or was told to close all */
 	bool is_proxy_due, is_proxy_empty; /* the rules may have changed; none were sent last */
 	/* recall.c */
 	bool is_recalling;	 /* own records are lost, other nodes have not shown them yet */

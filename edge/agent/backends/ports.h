@@ -64,6 +64,10 @@ enum dp_sample_kind agent_port_sample_kind(const struct own_port *p);
 bool agent_pods_inspect(const struct own_backend *o, uint16_t node_port,
 			struct listener *ret_listener);
 
+/* ---- proxy.c */
+/* The relay's report is then the port's fault. An examination sees only the relay, and would blame the application. */
+bool agent_proxy_has_dead_target(const struct own_backend *o, const struct own_port *p);
+
 /* ---- examine.c */
 /* The service's VIP of the backend's family, or NULL. */
 const struct ip_addr *agent_path_vip(const struct own_backend *o);

@@ -21,11 +21,14 @@ _Static_assert(PROXY_PRIORITY == DP_PROXY_PRIORITY, "the BPF programs recognise 
 /* The latest messages to and from edgeproxy, with room for their trailers. */
 static struct proxy_rule rules[PROXY_RULES_MAX + 1], answer[PROXY_RULES_MAX + 1];
 
-/* Did edgeproxy still have this port for a removed backend when it last answered? */
-static bool is_released(const struct agent *a, const struct listener_query *q)
+/* Can the socket be edgeproxy's, for a backend that no longer exists? Until edgeproxy answers, it may have any earlier rules. */
+static bool is_released(const struct agent *a, const struct listener_query *q,
+			const struct listener *has)
 {
 	const struct backends_state *b = a->backends;
 
+	if (!b->knows_proxy_ports)
+		return has->is_specific;
 	for (const struct proxy_rule *r = answer; r < answer + b->proxy_answer_count; r++)
 		if (!r->bind_error && !agent_own_at(a, DP_TOKEN_SLOT(r->front.token)) &&
 		    ip_equal(&r->front.addr, &q->addr) && r->front.l4_proto == q->l4_proto &&
@@ -47,7 +50,8 @@ int agent_proxy_check_ports(const struct agent *a, const struct model_backend *b
 		bool is_ours = o && o->model.proxy[0] &&
 			       (!o->port || agent_port_find(o, q.l4_proto, q.port));
 
-		if (!is_ours && !is_released(a, &q) && !listener_inspect(&q, &has) && has.is_found)
+		if (!is_ours && !listener_inspect(&q, &has) && has.is_found &&
+		    !is_released(a, &q, &has))
 			return err_set(
 				e, -EADDRINUSE,
 				"edgeproxy needs port %u, which is in use on this host: choose a "
@@ -146,6 +150,7 @@ static void on_lost(struct agent *a)
 	struct own_backend *o;
 
 	agent_proxy_close(a);
+	a->backends->knows_proxy_ports = true;
 	TAILQ_FOREACH(o, &a->backends->own_awake, awake)
 	set_error(o, -ENOTCONN);
 }
@@ -175,6 +180,7 @@ static void send_rules(struct agent *a)
 	if (!count)
 		agent_proxy_close(a);
 	a->backends->is_proxy_empty = !count;
+	a->backends->knows_proxy_ports |= !count;
 	a->backends->is_proxy_due = false;
 }
 
@@ -188,6 +194,7 @@ static ssize_t read_answer(struct agent *a)
 		return len;
 	b->proxy_answer_count = (size_t)len / sizeof(answer[0]);
 	b->proxy_answer_ms = agent_now_ms(a);
+	b->knows_proxy_ports = true;
 	b->proxy_said = (struct proxy_trailer){0};
 	if ((size_t)len % sizeof(answer[0]) >= sizeof(b->proxy_said))
 		memcpy(&b->proxy_said, &answer[b->proxy_answer_count], sizeof(b->proxy_said));
@@ -237,6 +244,11 @@ static void report_refusal(struct own_backend *o, const struct proxy_front *fron
 
 	if (o->is_counting && !o->health.fault)
 		agent_traffic_signal(&s, o->agent);
+}
+
+bool agent_proxy_has_dead_target(const struct own_backend *o, const struct own_port *p)
+{
+	return p->is_target_dead && o->model.proxy[0];
 }
 
 static void report_range(struct own_backend *o, const struct proxy_rule *r)

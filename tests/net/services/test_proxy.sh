@@ -217,6 +217,8 @@ done
 ok "control: a range's unused ports are no fault" is "$(problems home | grep -c p/600)" 0
 ok 'ranges report the dead target' eventually 10 ranges_fail
 ok '... also in the status of the edge' eventually 10 says 'its target for udp/6005' problems vps
+for _ in {1..30}; do knock 6005 && sleep 0.1; done
+ok '... and further clients do not hide that cause' is "$(grep -E 'backend=(range|streams)/.*(answers no|unanswered)' "$LAB_DIR/home/edged.log")" ''
 ok 'new flows go to the sibling' soon says 'spare spare' ask_both
 start_box
 ok 'a repaired target serves again' soon says 'box box' ask_both
@@ -249,6 +251,13 @@ ok 'a check still reaches its target after their start' soon says '4 bytes' back
 ok 'the backend is drained after their start' soon ctl backend drain tcp $HOME4:7000
 ok '... so new connections go to the sibling' soon says 'spare spare' eval 'echo $(tcp_name 7000; tcp_name 7000)'
 flows_live '... and the old ones continue'
+on home systemctl kill -s STOP edgeproxy
+on home sh -c 'systemctl stop --now edged && systemctl start edged'
+ok 'a new edged removes a backend before the relay has answered' soon ctl backend rm same/$HOME4:87 --force
+ok '... and adds it again' ctl backend add same $HOME4:87 --proxy 127.0.0.1:87
+ok '... but not on the port of another program' says 'in use' ctl backend add header $HOME4:82 --proxy 127.0.0.1:8080
+on home systemctl kill -s CONT edgeproxy
+ok '... and the relay serves it' soon says ping eval "echo ping | lab_in client socat - UDP:$VPS:87"
 on home systemctl stop --now edgeproxy
 ok 'a stopped relay is reported' soon says 'edgeproxy is not running' problems home
 lab_app stranger home socat TCP-LISTEN:7007,reuseaddr,fork 'SYSTEM:echo stranger'
