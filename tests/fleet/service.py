@@ -156,6 +156,10 @@ class Backend:
             address = "{addr}/{prefix} dev eth0"
             self.shell("{node}", f"ip addr add {address} nodad preferred_lft 0")
             service.callback(self.shell, "{node}", f"ip addr del {address}")
+            # The kernel activates an IPv6 address after the command has returned.
+            tentative = "{ip} addr show to {addr} tentative"
+            if not wait_until(lambda: not self.shell("{node}", tentative)):
+                raise Failure(f"the address of {self.spec} stays tentative")
 
     def fill(self, template):
         return template.format(**self.words)
