@@ -26,6 +26,15 @@ def retest_gets_all_rows(case):
     )
 
 
+def empties_old_table(case):
+    """With local=prefer, an edge has a table of its own backends alone."""
+    is_own = any(b.node.name == EDGE for b in case.victims)
+    return EDGE in case.mesh.old and (
+        case.has("fault=deploys|deploys-two-protocols")
+        or (is_own and case.has("fault=check-fails protocol=udp local=prefer"))
+    )
+
+
 def awaits_old_edge(case):
     """An edge of the last release holds the VIP, and has only distant backends left."""
     others = [b for b in case.service.present() if b not in case.victims]
@@ -73,9 +82,8 @@ OF_LAST_RELEASE = [
     ),
     Known(
         "an edge of the last release drops datagrams as a table's last backend fails",
-        r"promise 8: \w+ without a cause: [12] no reply",
-        lambda case: case.has("fault=deploys|deploys-two-protocols")
-        and EDGE in case.mesh.old,
+        r"promise 8: \w+ without a cause: [12] (no reply|not delivered)",
+        empties_old_table,
     ),
     Known(
         "a worker of the last release takes unanswered noise for overload",
