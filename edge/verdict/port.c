@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/verdict/port.h"
 
+#include <math.h>
 #include <netinet/in.h>
 #include <string.h>
 #include <sys/param.h>
@@ -310,9 +311,27 @@ static void note_restarted_flows(struct verdict_port *p, const struct verdict_tr
 	}
 }
 
+/* Only the client of a new flow is a witness here, because older flows go on beside junk. Only the last flow's client is known.
+ * After a stranger it stands for one flow, which a later observation may count. */
+static float count_witnesses(struct verdict_port *p, uint16_t opener, float asked)
+{
+	struct verdict_past *past = &p->past;
+	float count;
+
+	if (opener) {
+		past->opener_flows = past->is_opener_witness ? INFINITY : 1;
+		past->is_opener_witness = is_witness(p, opener, past->opener);
+		past->opener = opener;
+	}
+	if (!past->is_opener_witness || asked <= 0)
+		return 0;
+	count = MIN(asked, past->opener_flows);
+	past->opener_flows -= count;
+	return count;
+}
+
 static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
 {
-	bool had_witness = p->past.is_opener_witness;
 	const int16_t *tally = t->tally;
 	struct verdict_flows f = {
 		.counts = {.asked = tally[DP_TALLY_ASKED],
@@ -328,18 +347,13 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 
 	p->past.greets |= t->sign[DP_SIGN_GREETED] && !tally[DP_TALLY_LATE];
 	f.counts.asked += (float)count_quiet_flows(p, tally[DP_TALLY_QUIET], now_ms);
+	f.witnesses = count_witnesses(p, t->clients.asked, f.counts.asked);
 	/* While unserved flows hold the places, a client that a limit refuses is unserved too. */
 	if (p->past.stuck_ms == now_ms ||
-	    (t->has_turned_away && p->history->waiting_ms && p->past.replied_ms))
+	    (t->has_turned_away && p->history->waiting_ms && p->past.replied_ms)) {
 		f.counts.asked++;
-	/* Only the client of a new flow is a witness here, because older flows go on beside junk. */
-	if (t->clients.asked) {
-		p->past.is_opener_witness = is_witness(p, t->clients.asked, p->past.opener);
-		p->past.opener = t->clients.asked;
+		f.witnesses += (float)p->past.is_opener_witness;
 	}
-	/* Only the last flow's client is known. After a stranger, it does not stand for the flows in between. */
-	if (p->past.is_opener_witness && f.counts.asked > 0)
-		f.witnesses = had_witness ? f.counts.asked : 1;
 	p->past.has_served_promptly |= f.counts.served > f.counts.late;
 	p->proof.late += f.counts.late;
 	note_restarted_flows(p, t, &f.counts);

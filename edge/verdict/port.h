@@ -86,6 +86,7 @@ struct verdict_port {
 		struct ip_addr earliest; /* the port's first client */
 		uint16_t opener;	 /* the tag of the latest new flow's client */
 		bool is_opener_witness;
+		float opener_flows;  /* for which that witness can still stand */
 		float session_share; /* of recent observations had requests of older UDP flows */
 		enum verdict_visibility visibility;
 		bool greets; /* the application speaks first */

@@ -34,6 +34,35 @@ static void test_a_short_lull_in_which_only_long_polls_arrive_is_no_fault(void *
 	}
 }
 
+/* A TCP flow is counted with its request, so the flow that counts beside a SYN may be an earlier one. */
+static void test_a_served_client_is_no_witness_for_the_junk_around_it(void **state)
+{
+	const struct ip_addr client = client_address(1);
+	const uint16_t tag = verdict_client_tag(&client);
+	const struct verdict_traffic opens = {.tally[DP_TALLY_ASKED] = 1, .clients.asked = tag};
+	struct verdict_traffic served = {.tally = {[DP_TALLY_ASKED] = 1, [DP_TALLY_SERVED] = 1},
+					 .clients = {.asked = tag, .served = tag}};
+	struct verdict_traffic junk = opens;
+	struct verdict_history h = {0};
+	struct verdict_port p = {.l4_proto = IPPROTO_TCP, .history = &h};
+	uint64_t now_ms = 100000;
+
+	(void)state;
+	for (int i = 0; i < 100; i++)
+		verdict_port_observe(&p, &served, now_ms += 100);
+	served.clients.asked = 0;
+	for (unsigned i = 1; i <= 100; i++) {
+		const struct ip_addr stranger = client_address(2 + i % 8u);
+
+		junk.clients.asked = verdict_client_tag(&stranger);
+		verdict_port_observe(&p, i % 20 ? &junk : &opens, now_ms += 100);
+		if (i % 20 == 0)
+			verdict_port_observe(&p, &served, now_ms += 50);
+		assert_false(p.share.is_witnessed);
+	}
+	assert_true(p.share.has_fallen);
+}
+
 static void test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly(void **state)
 {
 	static const char *const layouts[] = {"n", "nn", "ns", "nnf"};
@@ -339,6 +368,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_a_short_lull_in_which_only_long_polls_arrive_is_no_fault),
+		cmocka_unit_test(test_a_served_client_is_no_witness_for_the_junk_around_it),
 		cmocka_unit_test(test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly),
 		cmocka_unit_test(
 			test_a_maintenance_page_does_not_replace_a_primary_that_serves_its_clients),
