@@ -62,7 +62,7 @@ OF_LAST_RELEASE = [
         "promise 10: a reply from|promise 8: poll without a cause"
         r"|promise 12: a udp flow of \S+ broke \(no reply\)",
         lambda case: case.has(
-            "fault=vpn-split|container-gains-address|bridge-port-removed"
+            "fault=vpn-split|vpn-full|container-gains-address|bridge-port-removed"
         )
         and case.has("protocol=udp app=polls|long")
         and any(b.node.name in case.mesh.old for b in case.victims),
