@@ -20,6 +20,7 @@
 #define RESERVED_INSPECTIONS 1u /* of each tick, for ports that are under suspicion */
 /* The kernel drops a half-open socket after 1 s if it cannot send the SYN-ACK, so a later look proves nothing. */
 #define LOOK_MS 500u
+#define SYN_ACK_REPEAT_MS 1000u
 #define REFUSAL_PAUSE_MS 60u /* after a harmless refusal, so that clients cause few inspections */
 #define REFUSAL_SHARE 100u   /* the pause is also so many times as long as the inspection */
 #define ALL_PODS_MS                                                                                \
@@ -409,7 +410,7 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	/* A slow application makes the later probes necessary too, but it answers all of them. */
 	facts.admits_no_client = has_passed(p) && !x->is_ack_sent && x->client_count &&
 				 x->sent > x->client_count &&
-				 r->round.sign[DP_SIGN_PROBE_ANSWERED] + x->client_count <= x->sent;
+				 x->answers + x->client_count <= x->sent;
 	facts.is_busy = o->load && verdict_load_is_busy(&o->load->estimate);
 	facts.queued_before = before->queued;
 	facts.queued = l.queued;
@@ -430,9 +431,12 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	if (facts.is_answer_due && !r->round.sign[DP_SIGN_PROBE_SENT] && !found.fault)
 		agent_log("warn", "path_probe_lost", "backend=%s", o->key);
 	has_lost_clients = facts.admits_no_client && facts.socket != VERDICT_SOCKET_FOUND;
+	/* The sibling names its client only while it has a fault, but the same client's probe must end this one. */
+	if (!r->past.answered_ms && found.fault && r->sibling.has_failed)
+		verdict_port_admits(r, &r->sibling.client);
 	/* A one-way service serves no client, so this is how it learns an admitted address. */
-	if (!r->past.answered_ms && has_passed(p) && (x->sent > 1 || x->client_count) &&
-	    !x->is_ack_sent && !has_lost_clients)
+	else if (!r->past.answered_ms && has_passed(p) && (x->sent > 1 || x->client_count) &&
+		 !x->is_ack_sent && !has_lost_clients)
 		verdict_port_admits(r, &x->source[x->sent - 1]);
 	if (!r->past.answered_ms && facts.is_guest && facts.udp_received &&
 	    (ip_is_zero(&r->past.known[0]) || (r->round.sign[DP_SIGN_REQUEST] && !facts.filtered)))
@@ -450,6 +454,8 @@ static void exam_step(struct own_backend *o, struct own_port *p, uint64_t now_ms
 	struct port_exam *x = p->exam;
 	struct listener l;
 
+	if (p->record.l4_proto != IPPROTO_TCP || now_ms < x->began_ms + SYN_ACK_REPEAT_MS)
+		x->answers = p->record.round.sign[DP_SIGN_PROBE_ANSWERED];
 	if (!x->is_urgent && !p->record.fault && p->record.silence.since_ms != x->silence_ms &&
 	    !verdict_falls_short(&p->record) && !verdict_serves_no_connection(&p->record)) {
 		exam_stop(o, p, true);

@@ -35,6 +35,7 @@ struct own_port {
 		struct ip_addr source[PATH_SOURCES_MAX];
 		uint8_t count, sent;  /* of the sources */
 		uint8_t client_count; /* the first sources are clients that deserve an answer */
+		uint32_t answers;     /* to the probes, before a kernel can repeat one */
 		uint32_t seq;
 		bool has_arrived, is_ack_sent, has_looked;
 		bool is_urgent;		    /* one refused probe ends it */
