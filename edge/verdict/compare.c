@@ -50,6 +50,7 @@ void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct 
 
 	s->is_selecting |=
 		c->is_selecting || (relation.has_limit && (is_old || relation.is_unheard));
+	s->has_fault |= c->is_faulty;
 	s->has_failed |= c->is_faulty && (c->prompt_ports >> port_idx & 1);
 	/* A port that has never replied has no other measure, so any sibling that has just left gives it one. */
 	if (c->is_faulty || (relation.is_unused && !p->past.replied_ms))

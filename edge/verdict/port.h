@@ -98,6 +98,7 @@ struct verdict_port {
 		bool is_serving;       /* this port, at present */
 		bool has_serving_peer; /* in this region, and no standby */
 		bool has_failed;       /* a sibling that served promptly has a fault now */
+		bool has_fault;	       /* any sibling, also one that has never replied */
 		bool is_selecting;     /* see model_comparison */
 		bool has_standby;      /* among the usable ones */
 		bool has_served;       /* one of those has ever served promptly */

@@ -11,7 +11,7 @@
 #define JUDGED_MS 2000u	   /* after the last new flow, the share has all its evidence */
 #define ACQUITTED_MS 2000u /* between examinations that find nothing: clients can cause few */
 #define FINDINGS 3u	   /* in a row make a fault */
-/* For a mute application, and while a sibling may name an admitted client. */
+/* For a mute application, and while a sibling may name an admitted client. One with a fault has had that time. */
 #define FINDINGS_WEAK 5u
 #define TRIAL_MIN_MS 5000u   /* the wait doubles with each failed trial */
 #define TRIAL_MAX_MS 20000u  /* bounds how long a repaired backend stays out */
@@ -214,8 +214,9 @@ void verdict_port_pass_check(struct verdict_port *p, bool is_handshake, uint64_t
 static bool is_convincing(const struct verdict_port *p, struct verdict_finding found)
 {
 	const struct verdict_silence *s = &p->silence;
-	bool is_weak = found.fault == FAULT_MUTE ||
-		       (ip_is_zero(&p->past.known[0]) && !p->past.unreachable_ms);
+	bool is_weak =
+		found.fault == FAULT_MUTE ||
+		(ip_is_zero(&p->past.known[0]) && !p->past.unreachable_ms && !p->sibling.has_fault);
 
 	if (found.fault == p->fault || (fault_is_refusal(found.fault) && !found.needs_clients))
 		return true;

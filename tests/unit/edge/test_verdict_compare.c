@@ -20,6 +20,21 @@ static void test_the_flows_of_a_failed_sibling_do_not_count_as_added_junk(void *
 	assert_true(verdict_falls_short(&port));
 }
 
+static void test_a_one_way_port_awaits_no_client_from_a_faulty_sibling(void **state)
+{
+	const struct verdict_finding blocked = {.fault = FAULT_BLOCKED};
+
+	(void)state;
+	for (int is_faulty = 0; is_faulty < 2; is_faulty++) {
+		begin(UDP | FRESH);
+		verdict_hear_sibling(&port, 0, &(struct model_comparison){.is_faulty = is_faulty},
+				     (struct verdict_relation){0});
+		for (int i = 0; i < 3; i++)
+			verdict_port_exam_end(&port, blocked, now_ms += VERDICT_ROUND_MS);
+		assert_int_equal(port.fault, is_faulty ? FAULT_BLOCKED : FAULT_NONE);
+	}
+}
+
 static void test_a_brief_past_without_long_polls_does_not_shield_a_silent_heir(void **state)
 {
 	(void)state;
@@ -165,6 +180,7 @@ static void test_earlier_long_polls_do_not_make_new_junk_a_lasting_loss(void **s
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_a_one_way_port_awaits_no_client_from_a_faulty_sibling),
 		cmocka_unit_test(test_the_flows_of_a_failed_sibling_do_not_count_as_added_junk),
 		cmocka_unit_test(
 			test_a_brief_past_without_long_polls_does_not_shield_a_silent_heir),
