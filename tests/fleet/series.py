@@ -91,7 +91,8 @@ def schedule(mesh, random):
                 continue
             # With summaries, only the nodes of its region can refill a database.
             is_alone = sum(n.region == node.split("-")[0] for n in mesh.nodes) == 1
-            if "database" in name and is_alone and mesh.layout["gossip"] != "flat":
+            loses_records = "database" in name or name == "rebooted-blank"
+            if loses_records and is_alone and mesh.layout["gossip"] != "flat":
                 node = WORKER
             # EDGE is the clients' only way in.
             is_needed = node == EDGE and name.startswith(("cut", "reboot"))
