@@ -442,7 +442,7 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	    (ip_is_zero(&r->past.known[0]) || (r->round.sign[DP_SIGN_REQUEST] && !facts.filtered)))
 		verdict_port_admits(r, &r->silence.asker);
 	/* The counts of a socket that has come or gone meanwhile mean nothing. Only one that has come can end a fault. */
-	if (!agent_proxy_has_dead_target(o, p) &&
+	if (!agent_port_has_dead_target(o, p) &&
 	    (facts.socket == x->socket || (!found.fault && x->socket != VERDICT_SOCKET_FOUND)))
 		verdict_port_exam_end(r, found, now_ms);
 	exam_stop(o, p, facts.has_arrived || facts.route || has_passed(p));
@@ -496,7 +496,7 @@ void agent_exam_tick(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	}
 	if (p->exam)
 		exam_step(o, p, now_ms);
-	if (!p->exam && b->inspections_left && !agent_proxy_has_dead_target(o, p) &&
+	if (!p->exam && b->inspections_left && !agent_port_has_dead_target(o, p) &&
 	    verdict_port_wants_exam(&p->record, now_ms)) {
 		b->inspections_left--;
 		exam_begin(o, p, false, now_ms);

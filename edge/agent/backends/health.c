@@ -61,7 +61,7 @@ static struct verdict_facts facts_of(struct own_backend *o, struct model_health 
 	for (size_t i = 0; i < o->port_count; i++) {
 		struct verdict_port *r = &o->port[i].record;
 
-		if (agent_proxy_has_dead_target(o, &o->port[i]) && !r->fault)
+		if (agent_port_has_dead_target(o, &o->port[i]) && !r->fault)
 			r->fault = FAULT_CLOSED;
 		o->port[i].reported = r->fault;
 		o->port[i].wanted_candidate = verdict_wants_candidate(r, now_ms);

@@ -44,6 +44,12 @@ struct own_port {
 	} * exam; /* NULL: no examination is under way */
 };
 
+/* The relay's report is then the port's fault. An examination sees only the relay, and would blame the application. */
+static inline bool agent_port_has_dead_target(const struct own_backend *o, const struct own_port *p)
+{
+	return p->is_target_dead && o->model.proxy[0];
+}
+
 /* ---- ports.c */
 /* Derives the backend's ports from its service and its check, and lists them in *l. Unchanged ports keep their records. */
 void agent_ports_update(struct own_backend *o, const struct dp_local *was, struct dp_local *l);
@@ -64,10 +70,6 @@ enum dp_sample_kind agent_port_sample_kind(const struct own_port *p);
 /* Sums the queues and counters of the pods behind a UDP node port. False: a ready pod is invisible, or none has the socket. */
 bool agent_pods_inspect(const struct own_backend *o, uint16_t node_port,
 			struct listener *ret_listener);
-
-/* ---- proxy.c */
-/* The relay's report is then the port's fault. An examination sees only the relay, and would blame the application. */
-bool agent_proxy_has_dead_target(const struct own_backend *o, const struct own_port *p);
 
 /* ---- examine.c */
 /* The service's VIP of the backend's family, or NULL. */

@@ -246,11 +246,6 @@ static void report_refusal(struct own_backend *o, const struct proxy_front *fron
 		agent_traffic_signal(&s, o->agent);
 }
 
-bool agent_proxy_has_dead_target(const struct own_backend *o, const struct own_port *p)
-{
-	return p->is_target_dead && o->model.proxy[0];
-}
-
 static void report_range(struct own_backend *o, const struct proxy_rule *r)
 {
 	struct own_port *p = agent_port_find(o, (uint8_t)r->front.l4_proto, r->front.ports.lo);
