@@ -74,7 +74,8 @@ only_tunnels() {
 ok 'gossip stays off the Ethernet' only_tunnels
 
 # One connection lives through all faults. It echoes a line in each state of the path.
-lab_app echo fra-2 socat TCP4-LISTEN:7,fork,reuseaddr PIPE
+# socat alone reads its pipe. A write of more than one page can block it for good when the pipe is almost full.
+lab_app echo fra-2 socat -b 4096 TCP4-LISTEN:7,fork,reuseaddr PIPE
 lab_ctl fra-2 service add echo --vip $V4.7 --port tcp/7 >/dev/null
 lab_ctl fra-2 backend add echo "$(lab_addr4 fra-2):7" >/dev/null
 lab_wait 'the echo service' 30 eval "echo x | lab_in c socat -t 2 - TCP:$V4.7:7,connect-timeout=2 | grep x"
