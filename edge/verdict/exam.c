@@ -294,7 +294,10 @@ static struct verdict_finding examine_udp(const struct verdict_port *p,
 	const uint32_t *sign = p->round.sign;
 	uint32_t sent = sign[DP_SIGN_REQUEST] + sign[DP_SIGN_PROBE_SENT];
 	bool is_found = x->socket == VERDICT_SOCKET_FOUND;
-	bool is_witnessed = has_unserved_witness(p, now_ms);
+	bool has_lost_probe =
+		sign[DP_SIGN_PROBE_SENT] && !sign[DP_SIGN_PROBE_ANSWERED] && !x->has_arrived;
+	/* The first probe has the address of a known client. */
+	bool is_witnessed = has_unserved_witness(p, now_ms) || has_lost_probe;
 	bool can_see_arrival =
 		!x->is_guest || (!x->is_answer_due && x->filtered && !x->udp_received);
 
@@ -304,8 +307,7 @@ static struct verdict_finding examine_udp(const struct verdict_port *p,
 		return NOTHING;
 	if (is_diverted(p, x, now_ms))
 		return INFERRED(FAULT_SILENT);
-	if (can_see_arrival && sign[DP_SIGN_PROBE_SENT] && !sign[DP_SIGN_PROBE_ANSWERED] &&
-	    !x->has_arrived)
+	if (can_see_arrival && has_lost_probe)
 		return MEASURED(stopped_inbound(p, x));
 	if (!x->is_guest || !is_found || x->queued || x->drops ||
 	    (!is_single(p) && sign[DP_SIGN_REFUSED]))

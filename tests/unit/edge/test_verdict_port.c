@@ -494,6 +494,22 @@ static void test_probes_tell_a_blocked_one_way_container_from_an_allow_list(void
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
 }
 
+static void test_a_probe_stands_for_a_known_client_beside_a_containers_other_traffic(void **state)
+{
+	struct verdict_exam exam = {FOUND, .is_guest = true, .filtered = 2, .udp_received = 5};
+
+	(void)state;
+	begin(UDP | FRESH);
+	verdict_port_admits(&port, &client);
+	verdict_port_exam_begin(&port, now_ms);
+	port.round.sign[DP_SIGN_REQUEST] = 1;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
+	port.round.sign[DP_SIGN_PROBE_SENT] = 1;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_BLOCKED);
+	exam.has_arrived = true;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
+}
+
 static void
 test_a_blocked_port_that_has_inherited_the_clients_gives_way_to_an_idle_one(void **state)
 {
@@ -626,6 +642,8 @@ int main(void)
 			test_a_busy_collector_is_prompt_although_its_newest_datagram_waits),
 		cmocka_unit_test(test_a_one_way_port_that_has_worked_fails_over_and_returns),
 		cmocka_unit_test(test_probes_tell_a_blocked_one_way_container_from_an_allow_list),
+		cmocka_unit_test(
+			test_a_probe_stands_for_a_known_client_beside_a_containers_other_traffic),
 		cmocka_unit_test(test_a_one_way_port_that_closes_fails_although_it_had_a_queue),
 		cmocka_unit_test(
 			test_a_blocked_one_way_container_is_found_although_datagrams_are_rare),
