@@ -270,6 +270,11 @@ class Oracle:
         silent = [
             s for s in samples if not any(names_it(s.node, p) for p in s.problems)
         ]
+        # A victim that stays in use can cause all the losses that set the deadline.
+        # A victim in another region then lacks evidence, so one region must report.
+        if self.has("gossip=summaries") and not self.has("eject!=1 panic=default"):
+            if {s.node.region for s in samples} - {s.node.region for s in silent}:
+                return
         if silent:
             nodes = " ".join(sorted({s.node.name for s in silent}))
             problems = [p for s in silent for p in s.problems if self.case.concerns(p)]
