@@ -34,6 +34,10 @@ struct dp_siblings {
 #define DP_OFFER_EXPORTED 0x80u	  /* the flow has been counted against export_pct */
 #define DP_OFFER_RESERVED 0x100u  /* a backend lacked room only because of handshakes */
 #define DP_OFFER_INSISTENT 0x200u /* the second round, in which handshakes do not count */
+/* The client is at its limit on a backend, so it gets no place that another client's handshake has reserved.
+ * To an older worker, this is the second round. */
+#define DP_OFFER_ONE_ROUND (DP_OFFER_RESERVED | DP_OFFER_INSISTENT)
+#define DP_OFFER_ROUND(progress) ((progress)&DP_OFFER_ONE_ROUND)
 
 /* dp_places (HASH) is pinned with the flow tables. A flow's place is stored under the flow's reverse key. A count has a key with
  * protocol 0, in which `local` begins with the token. A client's count also has the client's prefix, and 1 as its port. */

@@ -25,11 +25,13 @@ struct dp_handover_walk {
 
 static __always_inline enum dp_limit_answer dp_handover_ask(struct dp_work *w)
 {
-	enum dp_limit_answer answer =
-		dp_limit_ask(w, w->hop.slot, w->offer.progress & DP_OFFER_INSISTENT);
+	int is_insistent = DP_OFFER_ROUND(w->offer.progress) == DP_OFFER_INSISTENT;
+	enum dp_limit_answer answer = dp_limit_ask(w, w->hop.slot, is_insistent);
 
 	if (answer == DP_ALL_RESERVED)
 		w->offer.progress |= DP_OFFER_RESERVED;
+	if (answer == DP_CLIENT_FULL && !is_insistent)
+		w->offer.progress |= DP_OFFER_ONE_ROUND;
 	return answer;
 }
 
@@ -128,7 +130,7 @@ static __always_inline enum dp_step dp_handover_continue(struct dp_work *w)
 			dp_second_note(w, w->offer.node_idx, dp_now_s() - 1);
 			return dp_handover_send(w, w->offer.node_idx, DP_GRE_OFFER);
 		}
-		if (!(w->offer.progress & DP_OFFER_RESERVED))
+		if (DP_OFFER_ROUND(w->offer.progress) != DP_OFFER_RESERVED)
 			break;
 		w->offer.progress = (w->offer.progress & DP_OFFER_EXPORTED) | DP_OFFER_INSISTENT;
 	}

@@ -212,6 +212,23 @@ static void test_offer_when_drained_reserved_or_full_then_declined(void **state)
 	}
 }
 
+static void test_offer_when_its_client_is_at_the_limit_then_no_second_round(void **state)
+{
+	FOR_TCP(c)
+	{
+		struct bf_in back = handed(c, c->edge, DP_GRE_DECLINED, 2 | DP_OFFER_ONE_ROUND);
+
+		start(state, c, 1, 0);
+		set_siblings(c, 1, 2, 100);
+		half_open(c, 3000);
+		expect_refused(c, &back);
+		client_sends(c, 3000, ACK, true);
+		set_limits(c, 0, 1);
+		sweep();
+		expect_declined(c, 1 | DP_OFFER_ONE_ROUND);
+	}
+}
+
 static void test_client_when_at_its_limit_then_only_its_prefix_is_refused(void **state)
 {
 	FOR_CELLS(c)
@@ -378,6 +395,7 @@ int main(void)
 		cmocka_unit_test(test_handover_when_all_decline_then_refused),
 		cmocka_unit_test(test_handover_when_overflow_is_25_then_every_fourth_flow_leaves),
 		cmocka_unit_test(test_offer_when_drained_reserved_or_full_then_declined),
+		cmocka_unit_test(test_offer_when_its_client_is_at_the_limit_then_no_second_round),
 		cmocka_unit_test(test_client_when_at_its_limit_then_only_its_prefix_is_refused),
 		cmocka_unit_test(test_udp_when_silent_then_its_place_returns),
 		cmocka_unit_test(
