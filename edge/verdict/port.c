@@ -348,11 +348,14 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 	p->past.greets |= t->sign[DP_SIGN_GREETED] && !tally[DP_TALLY_LATE];
 	f.counts.asked += (float)count_quiet_flows(p, tally[DP_TALLY_QUIET], now_ms);
 	f.witnesses = count_witnesses(p, t->clients.asked, f.counts.asked);
-	/* While unserved flows hold the places, a client that a limit refuses is unserved too. */
+	if (t->clients.asked || t->clients.served == p->past.opener)
+		p->past.is_opener_served = t->clients.served == p->past.opener;
+	/* While unserved flows hold the places, a client that a limit refuses is unserved too.
+	 * That client is unknown, so the latest new flow's client stands for it until it is served. */
 	if (p->past.stuck_ms == now_ms ||
 	    (t->has_turned_away && p->history->waiting_ms && p->past.replied_ms)) {
 		f.counts.asked++;
-		f.witnesses += (float)p->past.is_opener_witness;
+		f.witnesses += (float)(p->past.is_opener_witness && !p->past.is_opener_served);
 	}
 	p->past.has_served_promptly |= f.counts.served > f.counts.late;
 	p->proof.late += f.counts.late;

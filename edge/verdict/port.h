@@ -85,7 +85,7 @@ struct verdict_port {
 		struct ip_addr stranger; /* the latest client that was not recognized */
 		struct ip_addr earliest; /* the port's first client */
 		uint16_t opener;	 /* the tag of the latest new flow's client */
-		bool is_opener_witness;
+		bool is_opener_witness, is_opener_served;
 		float opener_flows;  /* for which that witness can still stand */
 		float session_share; /* of recent observations had requests of older UDP flows */
 		enum verdict_visibility visibility;

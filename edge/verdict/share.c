@@ -362,9 +362,10 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 	const struct verdict_counts *c = &w->counts;
 	/* Long polls are usual requests too, so a port that has them must serve far fewer. */
 	float witnessed_max = expected >= SHARE_CLEAN ? tolerated_share(expected) : FAR_BELOW;
-	/* A junk flow between two witnesses is taken for theirs, so one missing flow says nothing. */
-	bool are_witnesses_short = w->has_new_witness && c->served + 1 < w->witnessed &&
-				   c->served < witnessed_max * w->witnessed;
+	/* Junk between two witnesses is taken for their flows, so a few missing ones say nothing. */
+	bool are_witnesses_short =
+		w->has_new_witness && c->served < witnessed_max * w->witnessed &&
+		divergence(c->served, w->witnessed, SHARE_MAX) >= OTHERS_EVIDENCE;
 	uint64_t lasting_ms = may_be_lull(w) ? LULL_MS : LASTING_MS;
 	unsigned spans_min = may_have_polls(w) ? POLL_RUN_SPANS : 2;
 	struct verdict_share s = {

@@ -127,9 +127,11 @@ static void step(const struct scene *s, bool has_request)
 	struct verdict_traffic t = {.asked_bytes = REQUEST_BYTES + !!(s->traits & GARBAGE)};
 	bool has_probe = exam_end_ms && !(s->traits & NO_PROBES);
 	struct verdict_exam exam = s->exam;
+	/* The connection that fails has taken the last place before. */
+	bool is_full = (s->traits & FULL) && (!(s->traits & FAILS) || port.past.failures);
 
-	t.has_turned_away = has_request &&
-			    ((s->traits & FULL) || ((s->traits & LIMITED) && history.waiting_ms));
+	t.has_turned_away =
+		has_request && (is_full || ((s->traits & LIMITED) && history.waiting_ms));
 	if (has_request && !t.has_turned_away) {
 		t.tally[s->traits & (QUIET | NO_ACKS) ? DP_TALLY_QUIET : DP_TALLY_ASKED] =
 			(int16_t) !(s->traits & ONE_FLOW);
@@ -144,7 +146,7 @@ static void step(const struct scene *s, bool has_request)
 		t.sign[DP_SIGN_REFUSED] = !!(s->traits & REFUSES);
 	}
 	if (has_request && (s->traits & FAILS))
-		t.tally[DP_TALLY_FAILED] = (int16_t)(!t.has_turned_away || !port.past.failures);
+		t.tally[DP_TALLY_FAILED] = (int16_t)!t.has_turned_away;
 	t.tally[DP_TALLY_MISSED] = (int16_t) !!(s->traits & MISSES);
 	t.was_full = t.has_turned_away;
 	t.has_turned_away &= !(s->traits & HANDS_OVER);

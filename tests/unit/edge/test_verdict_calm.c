@@ -63,6 +63,35 @@ static void test_a_served_client_is_no_witness_for_the_junk_around_it(void **sta
 	assert_true(p.share.has_fallen);
 }
 
+/* Junk holds the places of a limit, which then admits few usual clients. They are all served. */
+static void test_a_served_client_is_no_witness_for_the_flows_that_a_limit_turns_away(void **state)
+{
+	const struct ip_addr client = client_address(1);
+	const uint16_t tag = verdict_client_tag(&client);
+	const struct verdict_traffic served = {
+		.tally = {[DP_TALLY_ASKED] = 1, [DP_TALLY_SERVED] = 1},
+		.clients = {.asked = tag, .served = tag}};
+	const struct verdict_traffic junk = {.tally[DP_TALLY_FAILED] = 1, .was_full = true};
+	struct verdict_traffic served_amid_junk = served;
+	struct verdict_history h = {0};
+	struct verdict_port p = {.l4_proto = IPPROTO_TCP, .history = &h};
+	uint64_t now_ms = 100000;
+
+	(void)state;
+	verdict_port_admits(&p, &client);
+	for (int i = 0; i < 100; i++)
+		verdict_port_observe(&p, &served, now_ms += 100);
+	/* Only the last client of an observation is known, so two junk flows count as its own. */
+	served_amid_junk.tally[DP_TALLY_ASKED] += 2;
+	for (int i = 1; i <= 100; i++) {
+		const struct verdict_traffic *t = i == 60 ? &served_amid_junk : &served;
+
+		verdict_port_observe(&p, i % 10 ? &junk : t, now_ms += 100);
+		assert_false(p.share.is_witnessed);
+	}
+	assert_true(p.share.has_fallen);
+}
+
 static void test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly(void **state)
 {
 	static const char *const layouts[] = {"n", "nn", "ns", "nnf"};
@@ -369,6 +398,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_a_short_lull_in_which_only_long_polls_arrive_is_no_fault),
 		cmocka_unit_test(test_a_served_client_is_no_witness_for_the_junk_around_it),
+		cmocka_unit_test(
+			test_a_served_client_is_no_witness_for_the_flows_that_a_limit_turns_away),
 		cmocka_unit_test(test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly),
 		cmocka_unit_test(
 			test_a_maintenance_page_does_not_replace_a_primary_that_serves_its_clients),
