@@ -97,6 +97,13 @@ OF_LAST_RELEASE = [
         "wrong hop: .*vip_not_held",
         awaits_old_edge,
     ),
+    Known(
+        "an edge of the last release can forget a lone client, whose replies it loses",
+        "promise 15: .* names no hop instead of way_back",
+        lambda case: EDGE in case.mesh.old
+        and case.has("clients=one")
+        and case.has("fault=edge-dead-gateway|edge-route-blackhole|edge-egress-tc"),
+    ),
 ]
 OF_THIS_RELEASE = [
     Known(
