@@ -328,6 +328,8 @@ DP_ASSERT_SIZE(struct dp_local, 256);
 #define DP_TOKEN_USE_BITS 10u
 #define DP_TOKEN(slot, use_count) ((((use_count)&0x3ffu) << DP_TOKEN_SLOT_BITS) | ((slot)&0x3fffu))
 #define DP_TOKEN_NONE 0xffffffu /* the packet is to begin no flow */
+/* In a search: the sender serves the packet's client at present. An older worker reads it as an unknown backend. */
+#define DP_TOKEN_CLIENT_ACTIVE DP_TOKEN(DP_LOCAL_MAX - 1, 0x3feu)
 #define DP_TOKEN_SLOT(token) ((token)&0x3fffu)
 #define DP_TOKEN_USE(token) (((token) >> DP_TOKEN_SLOT_BITS) & 0x3ffu)
 

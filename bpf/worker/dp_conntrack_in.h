@@ -59,8 +59,18 @@ static __always_inline int dp_flow_may_adopt(const struct dp_work *w)
 /* May a flow that another worker seeks begin beside its client's flows here? Its replies must reach the edge. */
 static __always_inline int dp_flow_may_join(const struct dp_work *w)
 {
+	/* The client has moved to the asking worker, for example while this one was cut off. */
+	if (DP_GRE_KEY_TOKEN(w->tunnel.key) == DP_TOKEN_CLIENT_ACTIVE && dp_affinity_is_silent())
+		return 0;
 	return !dp_second_is_doubt(w) &&
 	       (!dp_node_other(w->tunnel.edge_idx) || dp_hop_is_open(w->tunnel.edge_idx));
+}
+
+/* After DP_AFFINITY_HERE: makes a search tell the other workers if the client is active here. */
+static __always_inline void dp_flow_note_activity(struct dp_work *w)
+{
+	if (!dp_affinity_is_silent())
+		w->tunnel.key = DP_GRE_KEY(DP_GRE_KEY_FLAGS(w->tunnel.key), DP_TOKEN_CLIENT_ACTIVE);
 }
 
 /* Decides where a packet without an entry goes. DP_GO: its flow begins on the backend in hop.slot;
@@ -86,6 +96,8 @@ __noinline enum dp_step dp_flow_place(struct dp_work *w, __u32 is_searched)
 	    (dp_is_orphan(w) || (w->pkt.l4_proto == IPPROTO_TCP && !dp_affinity_is_silent())))
 		return DP_GO;
 	if (!is_searched && (dp_flow_may_be_away(w) || (away_idx && !dp_second_marks(w)))) {
+		if (is_client_here)
+			dp_flow_note_activity(w);
 		out = dp_search_begin(away_idx);
 		if (out != DP_GO)
 			return out;
@@ -351,6 +363,10 @@ static __always_inline enum dp_step dp_flow_noted(struct dp_work *w, struct dp_f
 	}
 	if (dp_flow_is_idle(f->seen_s, w->choice.svc_idx, w->pkt.l4_proto, DP_FLOW_OPEN, 1))
 		return DP_IS_STALE;
+	/* A further datagram may follow the first one before the search has ended. */
+	if (!is_assured && w->pkt.l4_proto == IPPROTO_UDP && !dp_is_orphan(w) &&
+	    dp_affinity_where() == DP_AFFINITY_HERE)
+		dp_flow_note_activity(w);
 	return dp_search_follow(w, dp_flow_note_of(f), is_assured);
 }
 

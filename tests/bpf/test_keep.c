@@ -301,6 +301,46 @@ static void test_affinity_when_another_worker_asks_then_known_client_is_taken(vo
 	}
 }
 
+static void test_affinity_when_client_is_active_then_a_search_says_so(void **state)
+{
+	FOR_UDP(c)
+	{
+		struct bf *b = begin_source(state, c);
+		struct bf_in in = from_edge(c, 50000, 0), late = from_edge(c, 50001, 0);
+		struct bf_in back = from_worker(c, &in, c->prev, FINAL);
+
+		in.pkt.gre_seq = late.pkt.gre_seq = NUM(c->prev);
+		back.pkt.gre_key = DP_GRE_KEY(FINAL, DP_TOKEN_CLIENT_ACTIVE);
+		(void)establish(b, c, 40000);
+		for (int datagram = 0; datagram < 2; datagram++)
+			expect_hop(b, BF_MESH_IN, &in, DP_R_PASSED_ON, c->prev, SEARCH, c->edge,
+				   DP_TOKEN_CLIENT_ACTIVE);
+		expect_here(b, &back, DP_R_DELIVERED_HOST, "the flow is not there");
+		pass_time(b, 10);
+		expect_asked(b, c, &late, c->prev);
+	}
+}
+
+static void test_affinity_when_client_has_moved_to_the_asker_then_it_stays_there(void **state)
+{
+	FOR_UDP(c)
+	{
+		struct bf *b = begin_source(state, c);
+		struct bf_in in = from_edge(c, 50000, 0);
+		struct bf_in asked = from_worker(c, &in, c->prev, SEARCH);
+
+		asked.pkt.gre_key = DP_GRE_KEY(SEARCH, DP_TOKEN_CLIENT_ACTIVE);
+		(void)establish(b, c, 40000);
+		expect_here(b, &asked, DP_R_DELIVERED_HOST, "the client is active here too");
+		pass_time(b, 10);
+		asked.pkt.sport = 50001;
+		expect_hop(b, BF_MESH_IN, &asked, DP_R_PASSED_BACK, c->prev, FINAL, c->edge,
+			   DP_TOKEN_CLIENT_ACTIVE);
+		asked.pkt.sport = 40000;
+		expect_here(b, &asked, DP_R_DELIVERED_HOST, "an old flow stays");
+	}
+}
+
 static void test_affinity_when_the_edge_is_unreachable_then_new_flows_are_sent_back(void **state)
 {
 	FOR_CELLS(c)
@@ -361,6 +401,9 @@ int main(void)
 			test_affinity_when_client_is_silent_then_previous_owner_is_asked_first),
 		cmocka_unit_test(test_affinity_when_backend_is_on_trial_then_it_binds_no_client),
 		cmocka_unit_test(test_affinity_when_another_worker_asks_then_known_client_is_taken),
+		cmocka_unit_test(test_affinity_when_client_is_active_then_a_search_says_so),
+		cmocka_unit_test(
+			test_affinity_when_client_has_moved_to_the_asker_then_it_stays_there),
 		cmocka_unit_test(
 			test_affinity_when_the_edge_is_unreachable_then_new_flows_are_sent_back),
 		cmocka_unit_test(test_affinity_when_flow_is_relayed_then_new_ones_follow_it),
