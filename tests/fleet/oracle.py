@@ -370,6 +370,8 @@ class Oracle:
                 continue
             # A new flow may visit the failed worker, which had its row before.
             is_unanswered = mishap.what.endswith(("flow (no reply)", "(no handshake)"))
+            # So does an old flow, if a slow start has given its row to that worker.
+            is_unanswered |= self.has("slow_start=4s") and "(no reply)" in mishap.what
             is_early = self.case.calm_until < mishap.until < self.deadline
             if self.broken and self.case.fault.group and is_unanswered and is_early:
                 continue
