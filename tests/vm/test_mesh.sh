@@ -7,7 +7,8 @@
 # Long: an emulated kernel
 if [ -z "${VM_BOOT-}" ]; then
 	# PATH may lead to a jq that starts faster; see .ci/tools.sh.
-	VM_FAST=1 VM_CARDS=virtio-net-pci exec tests/vm/vm.sh --seconds "${SECONDS_MAX:-1200}" \
+	# With two emulated processors, the kernel can lock up while the lab creates its namespaces.
+	VM_CPUS=${VM_CPUS:-1} VM_FAST=1 VM_CARDS=virtio-net-pci exec tests/vm/vm.sh --seconds "${SECONDS_MAX:-1200}" \
 		"PATH=$(printf %q "$(dirname "$(command -v jq)")"):\$PATH OUT=${OUT:-build/std} LAB_SLOW=8 tests/vm/test_mesh.sh"
 fi
 # shellcheck source=tests/vm/cards.sh

@@ -101,6 +101,8 @@ else
 	emulator=(qemu-system-aarch64 -machine virt -cpu neoverse-n1)
 	options=console=ttyAMA0
 fi
+# A processor that is stuck for two minutes ends the machine, with a stack trace.
+options+=' softlockup_panic=1 watchdog_thresh=60'
 
 # Each cable is a bridge in a network namespace that ends with the emulator. TAP devices pass merged packets, as a hypervisor does.
 cable=0 cables=''
