@@ -211,6 +211,8 @@ void plan_workers(const struct plan_state *s, const struct route_view *view,
 /* The entries that each table needs. VIPs and pages are counted by the last plan_diff(), and are 0 if `s` is NULL. */
 void plan_need(const struct plan_state *s, const struct route_view *view,
 	       const struct route_plan *routes, uint32_t ret_need[DP_TABLES]);
+/* The pages of the blocks that outbound backends have yet to get. */
+uint32_t plan_pending_pages(const struct route_view *view);
 struct plan_change {
 	const struct model_declared
 		*to; /* a service or a backend, which replaces the one of its name */

@@ -8,6 +8,8 @@
 #include "edge/plan/internal.h"
 #include "edge/route/outbound.h"
 
+#define BLOCK_PAGES (2 * MODEL_BLOCK_PORTS / DP_PORTS_PER_PAGE) /* for TCP and UDP, on one VIP */
+
 void plan_need(const struct plan_state *s, const struct route_view *view,
 	       const struct route_plan *routes, uint32_t ret_need[DP_TABLES])
 {
@@ -23,6 +25,22 @@ void plan_need(const struct plan_state *s, const struct route_view *view,
 	/* A VIP without room has not asked for its pages, and needs at least one. */
 	ret_need[DP_PAGES] =
 		s ? (uint32_t)s->page_count + s->missed[POOL_PAGE] + s->missed[POOL_VIP] : 0;
+}
+
+uint32_t plan_pending_pages(const struct route_view *view)
+{
+	uint32_t pages = 0;
+
+	for (size_t i = 0; i < view->backend_count; i++) {
+		const struct route_backend *b = &view->backend[i];
+		const struct model_service *s;
+
+		if (!b->backend.is_outbound || b->backend.block.lo)
+			continue;
+		s = route_service_named(view, b->backend.service);
+		pages += s ? (uint32_t)s->vip_count * BLOCK_PAGES : 0;
+	}
+	return pages;
 }
 
 static int measure(const struct route_view *view, uint32_t ret_need[DP_TABLES])

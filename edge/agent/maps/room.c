@@ -152,6 +152,7 @@ int agent_room_check(const struct agent *a, const struct node_id *owner,
 	uint32_t now[DP_TABLES], need[DP_TABLES], limit[DP_TABLES];
 
 	plan_need(a->maps->plan, v, a->world->routes, now);
+	now[DP_PAGES] += plan_pending_pages(v);
 	memcpy(need, now, sizeof(need));
 	if (n && plan_need_after(v, (size_t)(n - v->node), change, count, need))
 		return err_set(e, -ENOMEM, "out of memory");

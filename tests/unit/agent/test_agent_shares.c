@@ -351,6 +351,33 @@ static void test_block_when_it_is_not_chosen_yet_then_no_lack_is_reported(void *
 	node_stop(*state);
 }
 
+/* Backends get their blocks one in each tick, so a burst of changes can precede them. */
+static void test_room_when_a_block_is_not_chosen_yet_then_its_pages_count(void **state)
+{
+	struct model_declared added = {MODEL_KIND_BACKEND,
+				       .backend = backend("mail", "10.0.0.8", 25)};
+	struct model_backend waiting = backend("mail", "10.0.0.9", 25);
+	const struct plan_change change = {.to = &added};
+	struct agent *a;
+	struct node_id id;
+	struct err e;
+
+	begin(*state);
+	a = current->agent;
+	id = add_member(7, "far");
+	hear_service("mail", "192.0.2.25", IPPROTO_TCP, 25, 25, false);
+	hear_backend(&id, &waiting);
+	a->maps->room.limit[DP_PAGES] = 16; /* a block has 8 pages, and the service has one */
+	agent_room_publish(a);
+	added.backend.is_outbound = waiting.is_outbound = true;
+	assert_int_equal(agent_room_check(a, &a->self, &change, 1, &e), 0);
+
+	hear_backend(&id, &waiting);
+	assert_int_equal(agent_room_check(a, &a->self, &change, 1, &e), -ENOSPC);
+	assert_non_null(strstr(e.text, "no room for pages on node a: 17 needed"));
+	node_stop(*state);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -366,6 +393,7 @@ int main(void)
 		TEST(test_force_when_the_node_begins_to_share_later_then_it_keeps_its_port),
 		TEST(test_scan_when_it_fails_in_part_then_no_port_is_given_up),
 		TEST(test_scan_when_a_udp_socket_is_short_lived_then_it_is_not_published),
+		TEST(test_room_when_a_block_is_not_chosen_yet_then_its_pages_count),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
