@@ -12,7 +12,8 @@
 /* An idle candidate needs a few flows a second to be compared, and so does the backend itself. */
 #define CANDIDATE_FLOWS_PER_S 4
 #define YIELD_MIN_PCT 2
-#define YIELD_MIN_FLOWS 3 /* a proof needs so many, and yielding would delay the last one */
+#define YIELD_MIN_FLOWS 3	 /* a proof needs so many, and yielding would delay the last one */
+#define REGULARS_PAUSE_MS 60000u /* then strangers may be the new clients of the port */
 #define FUTILE_FLOWS 50
 #define FAILED_FLOWS 4u
 /* With a fault, the period is the fault's age. It bounds how long a repaired candidate stays unused. */
@@ -101,6 +102,15 @@ static bool may_be_unused(const struct verdict_port *p)
 	       verdict_shortfall_has_refusals(p);
 }
 
+/* A port's few regular clients keep coming when it fails, so their absence explains why it serves no flow.
+ * The clients of a failed sibling are no strangers. */
+static bool have_regulars_paused(const struct verdict_port *p)
+{
+	return p->share.has_fallen && !p->sibling.legacy &&
+	       2 * p->past.newcomers < p->past.answers &&
+	       p->history->asked_ms < p->history->served_ms + REGULARS_PAUSE_MS;
+}
+
 static bool is_comparable(const struct verdict_port *p)
 {
 	const struct verdict_share *s = &p->share;
@@ -115,7 +125,7 @@ static bool is_comparable(const struct verdict_port *p)
 	/* Pinned clients send their junk to one backend alone, which lowers its share but not the number of flows that it serves. */
 	if (p->is_pinned && !s->is_witnessed)
 		return s->is_loss && !s->has_one_client && !s->served && !may_be_unused(p) &&
-		       s->evidence >= EVIDENCE_WITHOUT_LOSS;
+		       s->evidence >= EVIDENCE_WITHOUT_LOSS && !have_regulars_paused(p);
 	return !p->is_pinned || s->is_loss;
 }
 
@@ -224,6 +234,8 @@ void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 	struct verdict_comparison *c = &p->comparison;
 
 	p->share = judge_share(p, now_ms);
+	if (p->sibling.is_selecting)
+		c->selected_ms = now_ms;
 	p->past.was_diluted |= p->share.has_fallen && !p->share.is_loss;
 	if (p->fault && has_better_sibling(p))
 		c->better_until_ms = now_ms + BETTER_MS;
@@ -308,8 +320,11 @@ static bool has_taken_client(const struct verdict_port *p)
 
 bool verdict_may_get_other_flows(const struct verdict_port *p)
 {
-	return p->sibling.is_selecting || (p->is_pinned && !p->share.is_witnessed &&
-					   p->sibling.share_max < SIBLING_SHARE_CLEAN);
+	uint64_t selected_ms = p->comparison.selected_ms;
+
+	if (p->sibling.is_selecting || (selected_ms && selected_ms >= p->share.since_ms))
+		return true;
+	return p->is_pinned && !p->share.is_witnessed && p->sibling.share_max < SIBLING_SHARE_CLEAN;
 }
 
 bool verdict_is_below_past(const struct verdict_port *p)

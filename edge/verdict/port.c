@@ -330,6 +330,26 @@ static float count_witnesses(struct verdict_port *p, uint16_t opener, float aske
 	return count;
 }
 
+/* While unserved flows hold the places of a limit, a client that the limit turns away is unserved too. Junk can also hold places,
+ * so a connection must have failed, or the latest one must be that of a witness that waits in vain. */
+static void count_turned_away(struct verdict_port *p, const struct verdict_traffic *t,
+			      struct verdict_flows *f, uint64_t now_ms)
+{
+	struct verdict_past *past = &p->past;
+	bool is_stuck = past->stuck_ms == now_ms, is_overdue;
+
+	if (t->clients.asked)
+		past->witness_opened_ms = past->is_opener_witness ? now_ms : 0;
+	if (t->clients.served == past->opener)
+		past->witness_opened_ms = 0;
+	is_overdue = past->witness_opened_ms && now_ms >= past->witness_opened_ms + SUSPECT_MS;
+	if (is_stuck ||
+	    (is_overdue && t->has_turned_away && p->history->waiting_ms && past->replied_ms)) {
+		f->counts.asked++;
+		f->witnesses += (float)(past->witness_opened_ms != 0);
+	}
+}
+
 static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
 {
 	const int16_t *tally = t->tally;
@@ -348,15 +368,7 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 	p->past.greets |= t->sign[DP_SIGN_GREETED] && !tally[DP_TALLY_LATE];
 	f.counts.asked += (float)count_quiet_flows(p, tally[DP_TALLY_QUIET], now_ms);
 	f.witnesses = count_witnesses(p, t->clients.asked, f.counts.asked);
-	if (t->clients.asked || t->clients.served == p->past.opener)
-		p->past.is_opener_served = t->clients.served == p->past.opener;
-	/* While unserved flows hold the places, a client that a limit refuses is unserved too.
-	 * That client is unknown, so the latest new flow's client stands for it until it is served. */
-	if (p->past.stuck_ms == now_ms ||
-	    (t->has_turned_away && p->history->waiting_ms && p->past.replied_ms)) {
-		f.counts.asked++;
-		f.witnesses += (float)(p->past.is_opener_witness && !p->past.is_opener_served);
-	}
+	count_turned_away(p, t, &f, now_ms);
 	p->past.has_served_promptly |= f.counts.served > f.counts.late;
 	p->proof.late += f.counts.late;
 	note_restarted_flows(p, t, &f.counts);

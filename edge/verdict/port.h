@@ -85,8 +85,9 @@ struct verdict_port {
 		struct ip_addr stranger; /* the latest client that was not recognized */
 		struct ip_addr earliest; /* the port's first client */
 		uint16_t opener;	 /* the tag of the latest new flow's client */
-		bool is_opener_witness, is_opener_served;
-		float opener_flows;  /* for which that witness can still stand */
+		bool is_opener_witness;
+		uint64_t witness_opened_ms; /* when that witness came; 0 = it has been served */
+		float opener_flows;	    /* for which that witness can still stand */
 		float session_share; /* of recent observations had requests of older UDP flows */
 		enum verdict_visibility visibility;
 		bool greets; /* the application speaks first */
@@ -126,6 +127,7 @@ struct verdict_port {
 		uint64_t began_ms, end_ms, next_ms;
 		uint64_t shortfall_ms; /* when there last was one */
 		uint64_t idle_ms;      /* when last no sibling was serving */
+		uint64_t selected_ms;  /* when last a full sibling selected its flows */
 		uint64_t level_ms;     /* when the siblings last had no better share */
 		uint64_t alike_ms; /* when all siblings last did no better than the faulty port */
 		uint64_t better_until_ms; /* a sibling counts as better until then */

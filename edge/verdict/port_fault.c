@@ -120,6 +120,9 @@ static void begin_fault(struct verdict_port *p, uint64_t now_ms)
 		p->legacy = p->history ? verdict_history_usual(p->history) : 0;
 	/* Its UDP sessions will reach the heir as new flows, which deserve no answer there. */
 	p->legacy *= 1 - p->past.session_share;
+	/* The flows of pinned strangers may deserve none either, because no sibling has had them. */
+	if (p->is_pinned && s.shortfall && !s.is_witnessed)
+		p->legacy = 0;
 }
 
 void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms)

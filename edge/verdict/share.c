@@ -200,6 +200,8 @@ struct window {
 	float waiting;		      /* flows that are not due yet; `counts` leaves them out */
 	float unshared;	      /* due flows that are too young to show in the siblings' shares */
 	float witnessed;      /* flows that are known to be usual requests */
+	float lost_max;	      /* the most of them that one span has left unserved */
+	float strangers;      /* flows without a witness */
 	bool has_new_witness; /* in the spans of `newest` */
 	bool is_ongoing;      /* the newest span is short */
 	bool is_mixed;	      /* a flow was served before the last short span */
@@ -243,6 +245,8 @@ static void widen(struct window *w, const struct verdict_span *s, uint64_t now_m
 	w->is_mixed |= c.served && w->last_short_ms;
 	w->spans += kept;
 	w->witnessed += fminf(s->usual, c.asked);
+	w->lost_max = fmaxf(w->lost_max, fminf(s->usual, c.asked) - c.served);
+	w->strangers += fmaxf(c.asked - s->witnesses, 0);
 	w->first_ms = s->at_ms;
 	if (w->span_count < LASTING_SPANS) {
 		add(&w->newest, &s->counts, 1);
@@ -357,15 +361,21 @@ static bool may_be_lull(const struct window *w)
 	return !w->counts.served || w->counts.asked < usual - 3 * sqrtf(usual);
 }
 
+/* Junk between two witnesses is taken for their flows. A few missing ones therefore say nothing, and amid strangers neither do
+ * those of a single span. */
+static bool are_witnesses_short(const struct window *w, float expected)
+{
+	float witnessed = w->witnessed - fminf(w->lost_max, w->strangers);
+	/* Long polls are usual requests too, so a port that has them must serve far fewer. */
+	float share_max = expected >= SHARE_CLEAN ? tolerated_share(expected) : FAR_BELOW;
+
+	return w->has_new_witness && w->counts.served < share_max * witnessed &&
+	       divergence(w->counts.served, witnessed, SHARE_MAX) >= OTHERS_EVIDENCE;
+}
+
 static struct verdict_share describe(const struct window *w, float expected, uint64_t now_ms)
 {
 	const struct verdict_counts *c = &w->counts;
-	/* Long polls are usual requests too, so a port that has them must serve far fewer. */
-	float witnessed_max = expected >= SHARE_CLEAN ? tolerated_share(expected) : FAR_BELOW;
-	/* Junk between two witnesses is taken for their flows, so a few missing ones say nothing. */
-	bool are_witnesses_short =
-		w->has_new_witness && c->served < witnessed_max * w->witnessed &&
-		divergence(c->served, w->witnessed, SHARE_MAX) >= OTHERS_EVIDENCE;
 	uint64_t lasting_ms = may_be_lull(w) ? LULL_MS : LASTING_MS;
 	unsigned spans_min = may_have_polls(w) ? POLL_RUN_SPANS : 2;
 	struct verdict_share s = {
@@ -381,7 +391,7 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 		.keeps_pace = c->missed && c->served + c->missed >= BELOW * served_before(w),
 		.may_have_polls = may_have_polls(w),
 		.has_brief_past = (w->before.served < RESTORED_FLOWS),
-		.is_witnessed = c->served ? are_witnesses_short
+		.is_witnessed = c->served ? are_witnesses_short(w, expected)
 					  : w->witnessed_spans >= MIN(w->short_spans, spans_min)};
 
 	/* A few earlier long polls must not make a new burst of junk look lasting. */

@@ -127,12 +127,17 @@ static struct ip_addr client_address(unsigned client)
 	return (struct ip_addr){{0xfd, (uint8_t)(client >> 8), (uint8_t)client}};
 }
 
+static size_t world_pinned_owner(unsigned client)
+{
+	return route_row(world.plan->entry, 97u * client % world.plan->entry->row_count);
+}
+
 static void open_flow(const struct stream *s)
 {
 	const struct route_entry *e = world.plan->entry;
 	uint16_t client = (uint16_t)(s->first_client + (unsigned)lrand48() % s->clients);
-	size_t hash = world.app->port.is_pinned ? 97u * client : (size_t)lrand48();
-	size_t owner = route_row(e, hash % e->row_count);
+	size_t owner = world.app->port.is_pinned ? world_pinned_owner(client)
+						 : route_row(e, (size_t)lrand48() % e->row_count);
 	size_t idx = owner + (world.app[owner].is_full && s->is_ignored);
 	struct app *a = &world.app[idx];
 	uint64_t reply_ms = world.now_ms + (a->is_page ? 0 : s->delay_ms) + a->delay_ms;

@@ -92,6 +92,54 @@ static void test_a_served_client_is_no_witness_for_the_flows_that_a_limit_turns_
 	assert_true(p.share.has_fallen);
 }
 
+/* Junk takes all places of a limit at once, and again when its clients have given up. The limit turns its other flows away. */
+static void play_junk_at_a_limit(struct verdict_port *p, int16_t hidden_junk, bool turns_away)
+{
+	const struct ip_addr client = client_address(1), stranger = client_address(2);
+	const uint16_t tag = verdict_client_tag(&client);
+	const struct verdict_traffic served = {
+		.sign[DP_SIGN_REPLY] = 1,
+		.tally = {[DP_TALLY_ASKED] = 1, [DP_TALLY_SERVED] = 1},
+		.clients = {.asked = tag, .served = tag}};
+	const struct verdict_traffic junk = {.tally[DP_TALLY_ASKED] = 2,
+					     .clients.asked = verdict_client_tag(&stranger)};
+	const struct verdict_traffic refusal = {.has_turned_away = turns_away};
+	struct verdict_traffic onset = served;
+	uint64_t now_ms = 100000;
+
+	onset.tally[DP_TALLY_ASKED] += hidden_junk;
+	for (int i = 0; i < 100; i++)
+		verdict_port_observe(p, &served, now_ms += 100);
+	for (int round = 0; round < 3; round++) {
+		verdict_port_observe(p, round ? &served : &onset, now_ms += 500);
+		verdict_port_observe(p, &junk, now_ms += 100);
+		for (int i = 0; i < 20; i++)
+			verdict_port_observe(p, &refusal, now_ms += 100);
+	}
+}
+
+static void test_one_burst_of_junk_between_two_usual_clients_is_no_loss(void **state)
+{
+	struct verdict_history h = {0};
+	struct verdict_port p = {.l4_proto = IPPROTO_TCP, .history = &h};
+
+	(void)state;
+	play_junk_at_a_limit(&p, 3, false);
+	assert_true(p.share.has_fallen);
+	assert_false(p.share.is_witnessed);
+}
+
+static void test_flows_that_a_limit_turns_away_do_not_count_while_junk_holds_it(void **state)
+{
+	struct verdict_history h = {0};
+	struct verdict_port p = {.l4_proto = IPPROTO_TCP, .history = &h};
+
+	(void)state;
+	play_junk_at_a_limit(&p, 0, true);
+	assert_true(p.share.has_fallen);
+	assert_in_range(p.share.asked, 1, 9); /* so many flows have begun since the junk came */
+}
+
 static void test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly(void **state)
 {
 	static const char *const layouts[] = {"n", "nn", "ns", "nnf"};
@@ -222,6 +270,65 @@ static void test_junk_that_has_ended_is_not_compared_with_the_clients_that_follo
 		(void)world_run(5 + (unsigned)seed % 16, none, s.other);
 		if (world_run(10, s.real, none).faults)
 			fail_msg("seed %ld: a backend has a fault", seed);
+	}
+}
+
+/* Moves the stream's addresses on until all of them are pinned to the backend. */
+static struct stream pinned_to(size_t backend, struct stream s)
+{
+	for (unsigned i = 0; i < s.clients; i++)
+		while (world_pinned_owner(s.first_client + i) != backend) {
+			s.first_client++;
+			i = 0;
+		}
+	return s;
+}
+
+static void test_pinned_junk_fails_no_backend_while_its_usual_clients_pause(void **state)
+{
+	const struct scene s = {REAL(20, 8), {STRANGERS(8, 3), JUNK}, .is_pinned = true};
+	const struct stream one = {CLIENTS(3, 1), .bytes = BYTES};
+
+	(void)state;
+	for (long seed = 0; seed < 2 * seeds(); seed++) {
+		begin(&s, "nn", seed);
+		assert_int_equal(world_run(50, pinned_to(1, one), pinned_to(0, s.other)).faults, 0);
+	}
+}
+
+/* After a long pause of the usual clients, the junk of strangers cannot be told from a fault. */
+static void test_pinned_junk_that_has_failed_a_backend_does_not_fail_its_heir(void **state)
+{
+	const struct scene s = {REAL(20, 8), {STRANGERS(20, 3), JUNK}, .is_pinned = true};
+	const struct stream one = {CLIENTS(3, 1), .bytes = BYTES};
+
+	(void)state;
+	for (long seed = 0; seed < 2 * seeds(); seed++) {
+		struct stream real, junk, returning;
+
+		begin(&s, "nnn", seed);
+		real = pinned_to(1, one);
+		returning = pinned_to(2, one);
+		junk = pinned_to(0, s.other);
+		for (int second = 0; !world_run(1, real, junk).ejections; second++)
+			assert_true(second < 70);
+		(void)world_run(10, returning, junk);
+		assert_int_equal(world.app[2].verdict.fault, FAULT_NONE);
+	}
+}
+
+static void test_a_hung_backend_with_only_new_pinned_clients_is_ejected(void **state)
+{
+	const struct scene s = {REAL(20, 8), {STRANGERS(8, 3), .bytes = BYTES}, .is_pinned = true};
+
+	(void)state;
+	for (long seed = 0; seed < 2 * seeds(); seed++) {
+		struct stream real;
+
+		begin(&s, "Nn", seed);
+		real = pinned_to(1, (struct stream){CLIENTS(3, 1), .bytes = BYTES});
+		world_set_loss(1);
+		assert_int_not_equal(world_run(65, real, pinned_to(0, s.other)).ejections, 0);
 	}
 }
 
@@ -423,6 +530,12 @@ int main(void)
 		cmocka_unit_test(test_slow_replies_are_not_taken_for_earlier_long_polls),
 		cmocka_unit_test(test_a_slow_primary_that_gets_fewer_clients_is_no_fault),
 		cmocka_unit_test(test_pinned_long_polls_fail_no_backend_whose_clients_have_left),
+		cmocka_unit_test(test_pinned_junk_fails_no_backend_while_its_usual_clients_pause),
+		cmocka_unit_test(test_a_hung_backend_with_only_new_pinned_clients_is_ejected),
+		cmocka_unit_test(test_one_burst_of_junk_between_two_usual_clients_is_no_loss),
+		cmocka_unit_test(
+			test_flows_that_a_limit_turns_away_do_not_count_while_junk_holds_it),
+		cmocka_unit_test(test_pinned_junk_that_has_failed_a_backend_does_not_fail_its_heir),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

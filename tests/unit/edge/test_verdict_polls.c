@@ -50,6 +50,26 @@ static void test_an_older_or_unheard_sibling_with_a_limit_may_hand_over_only_pol
 	assert_int_equal(examine_beside(nothing, unheard), FAULT_NONE);
 }
 
+static void
+test_polls_that_a_sibling_has_handed_over_stay_polls_when_it_has_room_again(void **state)
+{
+	const struct verdict_exam exam = {ARRIVES};
+	struct verdict_share share;
+
+	(void)state;
+	assert_int_equal(examine_beside((struct model_comparison){.is_selecting = true},
+					(struct verdict_relation){0}),
+			 FAULT_NONE);
+	share = port.share;
+	verdict_compare(&port, now_ms);
+	port.share = share;
+	port.sibling.is_selecting = false;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
+
+	port.share.since_ms = port.past.requested_ms = ++now_ms;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
+}
+
 static enum fault examine_pinned_strangers(float sibling_share, bool has_given_up)
 {
 	begin_shortfall(0);
@@ -258,6 +278,8 @@ int main(void)
 		cmocka_unit_test(test_late_polls_do_not_hide_that_only_syns_pass),
 		cmocka_unit_test(test_lucky_siblings_do_not_make_a_run_of_long_polls_a_loss),
 		cmocka_unit_test(test_late_polls_do_not_make_a_pods_allow_list_a_partial_loss),
+		cmocka_unit_test(
+			test_polls_that_a_sibling_has_handed_over_stay_polls_when_it_has_room_again),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
