@@ -36,12 +36,12 @@ def empties_old_table(case):
 
 
 def awaits_old_edge(case):
-    """An edge of the last release holds the VIP, and has only distant backends left."""
+    """An edge of the last release holds the VIP, and has only spare backends left."""
     others = [b for b in case.service.present() if b not in case.victims]
     return (
         EDGE in case.mesh.old
         and case.has("announce=layer2|floating fault=tunnel")
-        and {b.node.region == HOME for b in others} == {False}
+        and {b.node.region == HOME and b.role != "standby" for b in others} == {False}
     )
 
 

@@ -219,7 +219,10 @@ class Oracle:
         flows, mesh, streams = 1, self.case.mesh, self.case.streams
         peers = {b.node.region for b in self.working if b.role != "standby"}
         has_peer = all(b.node.region in peers for b in self.broken)
-        if EDGE in mesh.old and not (has_peer and self.has("local=default")):
+        # The last release applies a retest's share to the weight, which a canary's
+        # weight does not exceed.
+        is_diluted = has_peer and self.has("local=default weight!=canary")
+        if EDGE in mesh.old and not is_diluted:
             flows = OLD_RETEST_S * sum(stream.per_s for stream in streams)
         # The last release reads no share of a retest from another region's summary.
         elif not has_peer or self.has("gossip=summaries"):
