@@ -266,6 +266,7 @@ void check_probe_done(struct check_probe *p, enum check_verdict verdict, const c
 	va_end(ap);
 	c->look.weight_pct = p->weight_pct;
 	c->look.is_timeout = p->is_timeout;
+	c->look.is_unacknowledged = p->is_timeout && sock_is_unacknowledged(p);
 	c->probe = NULL;
 	drop_probe(p);
 	end_probe(c, verdict, took_ns);

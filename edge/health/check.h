@@ -97,6 +97,7 @@ struct check_look {
 	unsigned streak;    /* results like the last one in a row */
 	uint8_t weight_pct; /* that the last one reported, 0 = none */
 	bool is_timeout;
+	bool is_unacknowledged; /* it has connected, but its request has reached no socket */
 	bool is_under_way;
 	uint64_t next_ms; /* how long until the next begins */
 };

@@ -299,10 +299,12 @@ static size_t on_header(char *data, size_t one, size_t len, void *arg)
 /* Programs that checks run must not inherit it. */
 static curl_socket_t on_open(void *arg, curlsocktype purpose, struct curl_sockaddr *a)
 {
-	const struct sock_probe *s = arg;
+	struct sock_probe *s = arg;
 
 	(void)purpose;
-	return s->is_polled ? fcntl(s->fd, F_DUPFD_CLOEXEC, 0) : sock_new(a->family, a->socktype);
+	s->base.tcp_fd =
+		s->is_polled ? fcntl(s->fd, F_DUPFD_CLOEXEC, 0) : sock_new(a->family, a->socktype);
+	return s->base.tcp_fd;
 }
 
 static int on_opened(void *arg, curl_socket_t fd, curlsocktype purpose)

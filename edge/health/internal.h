@@ -26,6 +26,7 @@ struct check_probe {
 	struct ip_addr via_addr; /* where sockets connect to */
 	uint16_t via_port;
 	bool needs_proxy_header; /* until it is sent */
+	int tcp_fd;		 /* of its connection, which it may not own; <= 0: none */
 	uint64_t begun_ns;
 	uint8_t weight_pct;
 	bool is_timeout, is_half_open;
@@ -111,6 +112,8 @@ bool check_dns_is_answer(const struct model_check *spec, uint16_t id, const uint
 			 size_t len);
 enum check_verdict check_dns_judge(const struct model_check *spec, uint16_t id,
 				   const uint8_t *reply, size_t len, char ret_why[96]);
+/* Is the probe connected, while the other kernel ignores the data that it repeats? */
+bool sock_is_unacknowledged(const struct check_probe *p);
 /* A socket for a check, or -1 with errno. */
 int sock_new(int family, int sock_type);
 

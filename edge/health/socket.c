@@ -19,6 +19,15 @@ int sock_error(const struct sock_probe *s)
 	return -error;
 }
 
+bool sock_is_unacknowledged(const struct check_probe *p)
+{
+	struct tcp_info info;
+	socklen_t len = sizeof(info);
+
+	return p->tcp_fd > 0 && !getsockopt(p->tcp_fd, IPPROTO_TCP, TCP_INFO, &info, &len) &&
+	       info.tcpi_state == TCP_ESTABLISHED && info.tcpi_retransmits;
+}
+
 void sock_failed(struct sock_probe *s, int err)
 {
 	check_probe_done(&s->base, check_is_our_fault(err) ? CHECK_NO_RESULT : CHECK_BAD, "%s",
@@ -93,6 +102,8 @@ int sock_open(struct sock_probe *s, int sock_type, int events, void (*ready)(str
 	s->fd = sock_new(ss.ss_family, sock_type);
 	if (s->fd < 0)
 		return -errno;
+	if (sock_type == SOCK_STREAM)
+		s->base.tcp_fd = s->fd;
 	if (s->base.is_half_open)
 		keep_half_open(s->fd);
 	rc = connect(s->fd, (struct sockaddr *)&ss, len) && errno != EINPROGRESS ? -errno : 0;

@@ -151,6 +151,10 @@ static struct verdict_finding examine_tcp(const struct verdict_port *p,
 	if ((x->has_arrived || is_abandoned) && !sign[DP_SIGN_ACCEPTED] &&
 	    (!sign[DP_SIGN_PROBE_ANSWERED] || (x->is_selective && is_witnessed)))
 		return MEASURED(FAULT_REPLY_LOST);
+	/* A firewall can pass the SYNs alone. A full queue has the same effect. */
+	if (x->is_check_unacknowledged && x->socket == VERDICT_SOCKET_FOUND && !x->queued &&
+	    sign[DP_SIGN_PROBE_ANSWERED])
+		return MEASURED(FAULT_BLOCKED);
 	if (sign[DP_SIGN_ACCEPTED] || sign[DP_SIGN_PROBE_ANSWERED])
 		return p->fault && p->fault != FAULT_MUTE ? NOTHING : unproven(p);
 	if (!sign[DP_SIGN_PROBE_SENT] || has_drops || has_backlog(x))

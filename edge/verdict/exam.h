@@ -20,8 +20,9 @@ enum verdict_socket {
 struct verdict_exam {
 	enum verdict_socket socket;
 	bool is_guest;
-	bool is_backend_deaf; /* none of its ports has answered, and none has a socket */
-	bool is_answer_due;   /* the probes are SYNs, or the health check's datagram */
+	bool is_backend_deaf;	      /* none of its ports has answered, and none has a socket */
+	bool is_answer_due;	      /* the probes are SYNs, or the health check's datagram */
+	bool is_check_unacknowledged; /* the check fails, because its requests reach no socket */
 
 	enum fault route; /* of replies: FAULT_NONE, FAULT_NO_ROUTE or FAULT_BYPASS */
 	bool has_arrived; /* a UDP probe has passed the firewall, or the first SYN has left a half-open socket */

@@ -389,6 +389,16 @@ static uint64_t count_filtered(const struct own_port *p, const struct listener *
 	return (uint64_t)MAX(filtered, 0);
 }
 
+static bool is_check_unacknowledged(const struct own_backend *o, const struct own_port *p)
+{
+	struct check_look look;
+
+	if (!p->is_checked || !o->check || o->checked.state != MODEL_HEALTH_FAILING)
+		return false;
+	check_see(o->check, &look);
+	return look.is_unacknowledged;
+}
+
 static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 {
 	const struct listener *before = &p->exam->before;
@@ -400,6 +410,7 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	bool has_lost_clients;
 
 	facts.route = reply_route(o, p);
+	facts.is_check_unacknowledged = is_check_unacknowledged(o, p);
 	facts.has_arrived = x->has_arrived || l.has_half_open;
 	facts.is_selective = has_passed(p) && x->sent > 1;
 	if (tests_guest_firewall(o, p) && l.udp_corrupt > before->udp_corrupt) {

@@ -106,6 +106,16 @@ ok 'the one-way application received no probe' is "$(wc -c <"$LAB_DIR/sink")" 0
 ok 'no probe left a half-open connection' is "$(lab_in fra-2 ss -Htn state syn-recv '( dport >= :61184 )')" ''
 ok 'no answer to a probe reached the client' like "$(lab_in c nft list counter inet leaks leaked)" '*packets 0 *'
 
+# The probes pass these rules, and no client comes, so only the check can show where requests stop.
+service idle $V4 tcp/84
+backend fra-2 idle $BOX:82 http
+lab_wait 'the check to pass' 20 passing fra-1 11
+hop_is() { is "$(lab_ctl fra-1 --json status | jq -r '[.problem_list[]|select(.services == ["idle"])|.hop // empty]|unique|join(" ")')" "$1"; }
+lab_in fra-2-box nft add rule inet filter input tcp dport 82 tcp flags ack drop
+ok 'a firewall that passes only the SYNs of a check is named' lab_wait 'the hop' 15 hop_is worker
+lab_in fra-2-box nft flush chain inet filter input
+ok 'the backend returns without that rule' lab_wait 'a clean status' 20 lab_ctl fra-1 status --check
+
 before=$(counter fra-2 no_service)
 lab_in fra-2 bash -c "echo probe >/dev/udp/$V4/7947"
 ok "a datagram from another socket than edged's is no probe" is "$(counter fra-2 no_service)" $((before + 1))

@@ -485,6 +485,23 @@ static void test_an_unfinished_handshake_and_a_late_reply_end_no_stall(void **st
 	assert_int_equal(verdict_examine(&port, &x, now_ms).fault, FAULT_NONE);
 }
 
+static void
+test_a_check_without_acknowledgements_shows_a_firewall_unless_the_queue_is_full(void **state)
+{
+	struct verdict_exam exam = {ARRIVES, .is_answer_due = true,
+				    .is_check_unacknowledged = true};
+
+	(void)state;
+	begin(0);
+	verdict_port_exam_begin(&port, now_ms);
+	port.round.sign[DP_SIGN_PROBE_SENT] = port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_BLOCKED);
+	exam.queued = 9;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
+	exam = (struct verdict_exam){.is_answer_due = true, .is_check_unacknowledged = true};
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -523,6 +540,8 @@ int main(void)
 			test_an_allow_list_explains_the_shortfall_after_its_strangers_have_left),
 		cmocka_unit_test(test_only_an_unserved_flow_fails_a_trial_amid_a_hosts_send_errors),
 		cmocka_unit_test(test_an_unfinished_handshake_and_a_late_reply_end_no_stall),
+		cmocka_unit_test(
+			test_a_check_without_acknowledgements_shows_a_firewall_unless_the_queue_is_full),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
