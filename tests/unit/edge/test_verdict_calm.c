@@ -93,7 +93,7 @@ static void test_a_served_client_is_no_witness_for_the_flows_that_a_limit_turns_
 }
 
 /* Junk takes all places of a limit at once, and again when its clients have given up. The limit turns its other flows away. */
-static void play_junk_at_a_limit(struct verdict_port *p, int16_t hidden_junk, bool turns_away)
+static void play_junk_at_a_limit(struct verdict_port *p, int hidden_junk, bool turns_away)
 {
 	const struct ip_addr client = client_address(1), stranger = client_address(2);
 	const uint16_t tag = verdict_client_tag(&client);
@@ -107,7 +107,7 @@ static void play_junk_at_a_limit(struct verdict_port *p, int16_t hidden_junk, bo
 	struct verdict_traffic onset = served;
 	uint64_t now_ms = 100000;
 
-	onset.tally[DP_TALLY_ASKED] += hidden_junk;
+	onset.tally[DP_TALLY_ASKED] = (int16_t)(1 + hidden_junk);
 	for (int i = 0; i < 100; i++)
 		verdict_port_observe(p, &served, now_ms += 100);
 	for (int round = 0; round < 3; round++) {
