@@ -212,7 +212,7 @@
 	  "With `return=direct`, clients receive the worker's replies only [through the edge](../design/failure-handling.md#lost-direct-replies).", \
 	  "Check that the network of {node} passes packets from the VIP, or run `edgectl service set {service} return=edge`.") \
 	X(RECORDS_DIFFER, "records_differ", WARNING, NONE, "has other records than this one", \
-	  "Changes have not spread between the two nodes.", \
+	  "Changes have not spread between the two nodes for 3 s.", \
 	  "Wait a few seconds. If this lasts, check the link with `edgectl node show {node}`.") \
 	X(WRITERS_DIFFER, "service_writers_differ", WARNING, NONE, "has another service_writers than this one", \
 	  "The nodes disagree about which nodes may change services.", \

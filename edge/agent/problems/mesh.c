@@ -12,6 +12,7 @@
 #include "gossip/crypto/keyring.h"
 
 #define TOMBSTONES_SHOWN 1024 /* a quarter of what there is room for */
+#define REPAIR_MS 3000u	      /* gossip begins to repair a difference when it is a second old */
 
 static const char *plural(size_t count)
 {
@@ -235,7 +236,8 @@ static void add_behind(const struct mesh_facts *f, struct problem_list *p)
 		char text[32], much[160];
 
 		gossip_core_member_at(f->core, i, &m);
-		if (m.is_behind && m.state == GOSSIP_ALIVE)
+		if (m.is_behind && m.state == GOSSIP_ALIVE &&
+		    f->now_ms >= m.behind_since_ms + REPAIR_MS)
 			problem_add(p, PROBLEM_RECORDS_DIFFER, PROBLEM_OF(.node = m.name),
 				    "node %s (%s) is out of sync with this node%s%s", m.name,
 				    m.region, since(f->now_ms, m.behind_since_ms, text),

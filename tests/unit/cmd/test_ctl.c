@@ -95,6 +95,9 @@ static void test_status_when_things_are_wrong_then_worst_comes_first(void **stat
 			fail_msg("\"%s\" is not there, or not in order:\n%s", want[i], text);
 		at = next;
 	}
+	/* Gossip has had no time to repair this difference. */
+	fake.member[0].behind_since_ms = FAKE_NOW_MS - 1500;
+	assert_null(strstr(ask("status", NULL), "records_differ"));
 }
 
 static void test_status_when_no_edge_announces_a_vip_then_says_so(void **state)
