@@ -229,6 +229,11 @@ static struct verdict_share judge_share(const struct verdict_port *p, uint64_t n
 	return p->sibling.left_share ? judge_successor(p, s, now_ms) : s;
 }
 
+static bool do_siblings_get_junk(const struct verdict_port *p)
+{
+	return p->sibling.share_count && p->sibling.share_max < SIBLING_SHARE_MIN;
+}
+
 void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 {
 	struct verdict_comparison *c = &p->comparison;
@@ -252,7 +257,7 @@ void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 		c->level_ms = now_ms;
 	if (!p->share.shortfall)
 		return;
-	if (!p->sibling.is_serving && p->sibling.count)
+	if (p->sibling.count && (!p->sibling.is_serving || do_siblings_get_junk(p)))
 		c->idle_ms = now_ms;
 	if (is_comparison_due(p, now_ms))
 		begin_comparison(c, now_ms);
@@ -372,6 +377,14 @@ static bool may_have_lucky_sibling(const struct verdict_port *p)
 	       p->history->asked_ms < p->comparison.level_ms + LEAD_MS;
 }
 
+/* A port that has never replied knows its clients only from their handshakes, which junk completes too. */
+static bool may_have_only_strangers(const struct verdict_port *p)
+{
+	bool has_vouched_client = p->past.replied_ms || p->sibling.legacy || has_taken_client(p);
+
+	return p->is_pinned && (!p->share.is_witnessed || !has_vouched_client);
+}
+
 bool verdict_is_below_siblings(const struct verdict_port *p)
 {
 	const struct verdict_share *s = &p->share;
@@ -396,7 +409,7 @@ bool verdict_is_below_siblings(const struct verdict_port *p)
 	if (may_have_lucky_sibling(p))
 		return false;
 	/* Pinned junk reaches no sibling, so it must have gone on while the siblings served. */
-	if (p->is_pinned && !s->is_witnessed && p->history->asked_ms <= p->comparison.idle_ms)
+	if (may_have_only_strangers(p) && p->history->asked_ms <= p->comparison.idle_ms)
 		return false;
 	if (best <= (may_be_junk ? clean_share : 0))
 		return false;

@@ -57,6 +57,30 @@ static void test_a_brief_past_without_long_polls_does_not_shield_a_silent_heir(v
 	assert_true(verdict_is_below_siblings(&port));
 }
 
+static void test_handshakes_of_pinned_junk_do_not_fail_an_idle_backend(void **state)
+{
+	const struct scene junk = {.traits = ACCEPTS | STRANGER | ANSWERS_PROBES, .exam = {FOUND}};
+
+	(void)state;
+	begin(FRESH);
+	port.is_pinned = true;
+	verdict_port_admits(&port, &stranger);
+	port.past.is_opener_witness = true;
+	add_busy_sibling();
+	port.sibling.is_serving = port.sibling.has_served = true;
+	port.sibling.share_sum = port.sibling.share_max = port.sibling.peer_share_max = 0.43f;
+	for (int i = 0; i < 60; i++)
+		step(&junk, true);
+	/* The junk ends, so the sibling's share recovers. */
+	port.sibling.share_sum = port.sibling.share_max = port.sibling.peer_share_max = 0.93f;
+	for (int i = 0; i < 12; i++)
+		step(&junk, false);
+	assert_int_equal(port.fault, FAULT_NONE);
+	for (int i = 0; i < 12; i++)
+		step(&junk, true);
+	assert_int_equal(port.fault, FAULT_MUTE);
+}
+
 static void test_one_burst_of_clients_does_not_set_the_expected_rate(void **state)
 {
 	(void)state;
@@ -184,6 +208,7 @@ int main(void)
 		cmocka_unit_test(test_the_flows_of_a_failed_sibling_do_not_count_as_added_junk),
 		cmocka_unit_test(
 			test_a_brief_past_without_long_polls_does_not_shield_a_silent_heir),
+		cmocka_unit_test(test_handshakes_of_pinned_junk_do_not_fail_an_idle_backend),
 		cmocka_unit_test(test_one_burst_of_clients_does_not_set_the_expected_rate),
 		cmocka_unit_test(
 			test_a_comparison_is_not_prolonged_for_flows_that_reach_no_candidate),
