@@ -670,7 +670,8 @@ enum dp_ping_form {
 
 /* ---- Path probes (bpf/worker/dp_path_probe.h). edged sends a datagram to DP_PING_PORT of a VIP. It holds the
  * backend's token (__u32, host order) and an IP packet to that backend, from one of these ports.
- * They lie above Linux's ephemeral ports, so few real clients use them. */
+ * They lie above Linux's ephemeral ports, so few real clients use them.
+ * With DP_GRE_F_ASK beside the token, the packet only names a connection (bpf/worker/dp_look.h). */
 #define DP_PATH_PROBE_PORT_LO 0xef00u
 #define DP_PATH_PROBE_PORTS 256u
 #define DP_IS_PATH_PROBE_PORT(port) ((__u32)(port)-DP_PATH_PROBE_PORT_LO < DP_PATH_PROBE_PORTS)
@@ -689,7 +690,7 @@ DP_ASSERT_SIZE(struct dp_copy, 60);
 /* ---- dp_pulse and dp_signal: see dp_outcome_abi.h. */
 DP_ASSERT_SIZE(struct dp_sample, 24);
 DP_ASSERT_SIZE(struct dp_outcomes, 96);
-DP_ASSERT_SIZE(struct dp_pulse, 960);
+DP_ASSERT_SIZE(struct dp_pulse, 1408);
 DP_ASSERT_SIZE(struct dp_cpu_pulse, 128 + sizeof(struct dp_pulse));
 DP_ASSERT_SIZE(struct dp_signal, 40);
 

@@ -63,6 +63,30 @@ struct dp_sample {
 };
 enum dp_sample_kind { DP_SAMPLE_TCP, DP_SAMPLE_UDP, DP_SAMPLE_KINDS };
 
+/* A TCP connection. The ports are those that the application sees. */
+struct dp_connection {
+	__u32 at; /* as in dp_sample */
+	__u8 client[16];
+	__be16 cport_be, bport_be;
+};
+/* The latest connections of one range, to within a tick. */
+#define DP_REPLIED_SAMPLES 3u
+struct dp_latest {
+	struct dp_connection replied[DP_REPLIED_SAMPLES]; /* promptly, for the first time */
+	struct dp_connection requested;			  /* the client has sent data */
+	__u32 next;					  /* in `replied` */
+};
+#define DP_FOLLOWED_RANGES 4u /* further ranges share their samples with these */
+
+/* What the socket of one connection has shown (bpf/worker/dp_look.h). */
+struct dp_look {
+	__u16 count;	   /* of looks that have found a socket */
+	__u16 attempts;	   /* to send a segment with data, including failed and repeated ones */
+	__u16 acked;	   /* bytes; at most 65,535 */
+	__u8 is_sending;   /* some data may not have reached the client yet */
+	__u8 has_received; /* the first byte of a request */
+};
+
 /* Times one flow, from its request to the application's first data. */
 struct dp_stopwatch {
 	__u32 tag; /* of the client's address and port, 0 = free */
@@ -125,6 +149,10 @@ struct dp_pulse {
 	__s32 reserved, reserved_before; /* handshakes in reserved_s, and a second earlier */
 	__u32 reserved_s;
 	struct dp_tallies tallies[DP_RANGES_MAX]; /* in the same order as the signs */
+	/* No CPU has a share of the remaining members. */
+	struct dp_latest latest[DP_FOLLOWED_RANGES];
+	struct dp_look look;
+	__u32 pad[10];
 };
 
 /* dp_cpu_pulse (ARRAY, mmapable): one CPU's share of a backend's outcomes, signs, requests and tallies. Readers add the shares to

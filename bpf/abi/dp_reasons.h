@@ -133,7 +133,8 @@
 	  "worker: new flow of a full backend, offered to another node")                           \
 	X(OVER_LIMIT, "over_limit", 1, "worker: new flow refused by a connection limit")           \
 	X(REPLY_ORPHANED, "reply_orphaned", 1,                                                     \
-	  "worker: late segment of a connection that edge has ended, or of a removed backend")
+	  "worker: late segment of a connection that edge has ended, or of a removed backend")     \
+	X(SOCKET_LOOK, "socket_look", 0, "worker: edged asked whether a reply has been delivered")
 
 enum dp_reason {
 #define DP_REASON_ENUM(name, text, drop, meaning) DP_R_##name,

@@ -38,7 +38,7 @@ static __always_inline struct dp_cpu_pulse *dp_cpu_pulse_get(struct dp_pulse *pu
 	own->clearings++;
 	__builtin_memset(own->asked_stamp, 0, sizeof(own->asked_stamp));
 	__builtin_memset(own->served_stamp, 0, sizeof(own->served_stamp));
-	__builtin_memset(&own->counts, 0, sizeof(own->counts));
+	__builtin_memset(&own->counts, 0, offsetof(struct dp_pulse, latest));
 	(void)__sync_lock_test_and_set(&own->slot, slot);
 	__sync_fetch_and_or(&pulse->cpus, DP_CPU_BIT(cpu));
 	return own;
@@ -114,6 +114,34 @@ static __always_inline void dp_sample_put(struct dp_sample *s, const __u8 *clien
 	dp_addr_copy(s->client, client);
 	s->port_be = port_be;
 	s->at = now;
+}
+
+/* Records the connection of a client's data, or of the application's first prompt reply, which is not rewritten yet. */
+/* Work: none. */
+__noinline int dp_connection_put(const struct dp_pkt *p, __u32 slot, __u32 cport_be, __u32 bport_be,
+				 __u32 is_reply)
+{
+	__u32 range = dp_range_of(dp_local_get(slot), 1, bport_be), now = (__u32)bpf_jiffies64();
+	struct dp_pulse *pulse = dp_pulse_get(slot);
+	struct dp_connection *c;
+	struct dp_latest *latest;
+	__u64 next;
+
+	if (!p || !pulse)
+		return 0;
+	barrier_var(range);
+	latest = &pulse->latest[range % DP_FOLLOWED_RANGES];
+	next = dp_within(latest->next + 1, DP_REPLIED_SAMPLES);
+	c = is_reply ? &latest->replied[next - 1] : &latest->requested;
+	if (c->at == now)
+		return 0;
+	dp_addr_copy(c->client, is_reply ? p->dst : p->src);
+	c->cport_be = (__be16)cport_be;
+	c->bport_be = (__be16)bport_be;
+	c->at = now;
+	if (is_reply)
+		latest->next = next % DP_REPLIED_SAMPLES;
+	return 0;
 }
 
 static __always_inline int dp_has_data(const struct dp_pkt *p)
@@ -337,6 +365,8 @@ static __always_inline void dp_request_advance(const struct dp_pkt *p, struct dp
 	} else if (dp_has_data(p)) {
 		progress |= DP_PROGRESS_REPLIED | DP_PROGRESS_SERVED;
 		r->proof = DP_REQUEST_DONE;
+		if (!lateness)
+			dp_connection_put(p, r->slot, p->dport_be, p->sport_be, 1);
 	} else if (stage == DP_REQUEST_AWAITED && (lateness || (r->state & DP_FLOW_FIN_IN))) {
 		return; /* it may only end a connection that had no request */
 	} else if (stage != DP_REQUEST_ABANDONED &&
@@ -429,6 +459,8 @@ static __always_inline void dp_outcome_request(const struct dp_pkt *p, __u32 slo
 		dp_sample_put(asked, p->src, bport_be);
 		if (!is_syn)
 			asked->bytes = (__u16)p->l3_bytes;
+		if (!is_syn && p->l4_proto == IPPROTO_TCP)
+			dp_connection_put(p, slot, cport_be, bport_be, 0);
 		dp_outcome_sign(slot, p->l4_proto, bport_be,
 				is_syn ? DP_SIGN_OPENED : DP_SIGN_REQUEST);
 	}

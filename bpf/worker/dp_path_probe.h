@@ -19,7 +19,9 @@
 #include "bpf/worker/dp_arrival.h"
 #include "bpf/worker/dp_deliver.h"
 #include "bpf/worker/dp_entry.h"
+#include "bpf/worker/dp_frag_worker.h"
 #include "bpf/worker/dp_life.h"
+#include "bpf/worker/dp_look.h"
 #include "bpf/worker/dp_own.h"
 #include "bpf/worker/dp_outcome.h"
 #include "bpf/worker/dp_signal.h"
@@ -85,6 +87,10 @@ __noinline enum dp_end dp_path_probe_in(struct __sk_buff *skb, __u32 l2)
 	l = dp_local_get(note.slot);
 	if (!l || !l->live || l->use_count != DP_TOKEN_USE(word[0]))
 		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
+	if (DP_GRE_KEY_FLAGS(word[0]) & DP_GRE_F_ASK) {
+		dp_look_at(skb, note.slot);
+		return DP_OUT(DP_R_SOCKET_LOOK, dp_drop_action(DP_FRAG_DROPPED_QUIETLY));
+	}
 	if (!dp_is_tcp_udp(&w->pkt) || w->pkt.frag || !dp_addr_same(w->pkt.dst, l->addr) ||
 	    !DP_IS_PATH_PROBE_PORT(bpf_ntohs(w->pkt.sport_be)))
 		return bad;

@@ -87,6 +87,12 @@ int path_prober_send(struct path_prober *p, struct mapw *m, const struct ip_addr
 	return send_probe(p, m, via, token, &probe);
 }
 
+int path_prober_look(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
+		     uint32_t token, const struct trace_flow *packet)
+{
+	return send_probe(p, m, via, DP_GRE_KEY(DP_GRE_F_ASK, token), packet);
+}
+
 int path_prober_resend(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
 		       const struct dp_copy *copy, const struct trace_flow *packet)
 {

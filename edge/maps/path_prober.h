@@ -32,6 +32,9 @@ int path_prober_send(struct path_prober *p, struct mapw *m, const struct ip_addr
  * Limit: a TPROXY rule, or source NAT in the input chain, takes an IPv4 probe away from edged's socket. */
 int path_prober_send_arrival(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
 			     uint32_t token, const struct trace_flow *packet);
+/* Asks about the socket that would get this TCP packet, which is not delivered. On return, dp_pulse.look has any answer. */
+int path_prober_look(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
+		     uint32_t token, const struct trace_flow *packet);
 /* Lets a client's datagram continue as if it had come back from its search. It is fragmented if it does not fit the route to `via`.
  * For the copy of a fragment, only the packet's data count, which must not exceed TRACE_DATA_MAX. */
 int path_prober_resend(struct path_prober *p, struct mapw *m, const struct ip_addr *via,

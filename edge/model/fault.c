@@ -21,7 +21,7 @@ static const struct fault_info table[FAULTS] = {
 	    "Make the application on {node} listen on the backend's address, or use --proxy."),
 	ROW(STALLED, SILENT, APPLICATION, "the application does not read its socket on",
 	    "Resume or restart the application on {node}."),
-	ROW(MUTE, SILENT, APPLICATION, "the application answers no client on",
+	ROW(MUTE, SILENT, APPLICATION, "the application answers no client in time on",
 	    "Check the application on {node}."),
 	ROW(BLOCKED, SILENT, WORKER, "requests are dropped before they reach", CHECK_FILTERS),
 	ROW(REJECTED, SILENT, WORKER, "requests are rejected before they reach", CHECK_FILTERS),
@@ -40,6 +40,9 @@ static const struct fault_info table[FAULTS] = {
 	    "Check the application on {node}, and its limits."),
 	ROW(NODE_PORT, SILENT, NODE_PORT, "the pods do not serve their clients on",
 	    "Check the pods on {node}, their routes and NetworkPolicies, and the node's firewall."),
+	ROW(UNDELIVERED, SILENT, WAY_BACK, "clients connect, but do not get the replies from",
+	    "Look for a wrong MTU, or a rule against large packets, between {node} and the "
+	    "clients."),
 };
 
 const struct fault_info *fault_info(unsigned fault)

@@ -156,7 +156,9 @@ static struct verdict_finding examine_tcp(const struct verdict_port *p,
 	    sign[DP_SIGN_PROBE_ANSWERED])
 		return MEASURED(FAULT_BLOCKED);
 	if (sign[DP_SIGN_ACCEPTED] || sign[DP_SIGN_PROBE_ANSWERED])
-		return p->fault && p->fault != FAULT_MUTE ? NOTHING : unproven(p);
+		return p->fault && p->fault != FAULT_MUTE && p->fault != FAULT_UNDELIVERED
+			       ? NOTHING
+			       : unproven(p);
 	if (!sign[DP_SIGN_PROBE_SENT] || has_drops || has_backlog(x))
 		return NOTHING;
 	return MEASURED(stopped_inbound(p, x));
@@ -501,6 +503,12 @@ static bool is_filtering(const struct verdict_port *p, const struct verdict_exam
 	return x->is_guest ? x->filtered : x->is_selective || verdict_shortfall_has_refusals(p);
 }
 
+/* A single connection may have lost its client, so it suffices only if no flow has been served since it began. */
+static bool explain_shortfall(const struct verdict_port *p, const uint64_t lost_ms[2])
+{
+	return lost_ms[1] > p->share.since_ms || (lost_ms[0] && lost_ms[0] > p->history->prompt_ms);
+}
+
 /* Names the fault of a proven shortfall that the probes do not explain. FAULT_NONE: the clients are turned away on purpose, or it is too early to tell. */
 static enum fault shortfall_cause(const struct verdict_port *p, const struct verdict_exam *x)
 {
@@ -516,6 +524,10 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 		return FAULT_NONE;
 	if (has_own_counters(p, x) && !udp_requests(p, x))
 		return p->share.served ? FAULT_NONE : udp_stop(p, x);
+	if (explain_shortfall(p, p->past.lost_reply_ms))
+		return FAULT_UNDELIVERED;
+	if (explain_shortfall(p, p->past.lost_request_ms))
+		return FAULT_BLOCKED;
 	if (p->share.served)
 		return partial_cause(p, x);
 	if (x->is_selective) /* the clients of a failed sibling belong on every allow list */

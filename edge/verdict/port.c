@@ -288,6 +288,14 @@ static void note_failures(struct verdict_port *p, const struct verdict_traffic *
 		p->past.abandoned_ms = now_ms;
 }
 
+static void note_loss(uint64_t at_ms[2], uint64_t lost_ms)
+{
+	if (!lost_ms)
+		return;
+	at_ms[1] = at_ms[0];
+	at_ms[0] = lost_ms;
+}
+
 /* One SYN may still await its answer, and a few in many may be duplicates. */
 static void note_ignored_syns(struct verdict_port *p, const struct verdict_traffic *t,
 			      uint64_t now_ms)
@@ -405,6 +413,8 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 		p->past.repeats = 0;
 	else if (t->sign[DP_SIGN_ACCEPTED] > t->sign[DP_SIGN_OPENED])
 		p->past.repeats += t->sign[DP_SIGN_ACCEPTED] - t->sign[DP_SIGN_OPENED];
+	note_loss(p->past.lost_request_ms, t->lost_request_ms);
+	note_loss(p->past.lost_reply_ms, t->lost_reply_ms);
 	note_failures(p, t, now_ms);
 	note_ignored_syns(p, t, now_ms);
 	note_flows(p, t, now_ms);

@@ -35,6 +35,8 @@ struct verdict_traffic {
 	struct verdict_clients clients;
 	bool has_turned_away; /* a connection limit of the backend has refused a client */
 	bool was_full;	      /* for a new flow, which a sibling may have taken */
+	/* When a connection that has just shown such a loss was sampled (delivery.h). */
+	uint64_t lost_request_ms, lost_reply_ms;
 };
 
 /* The result of one examination. */
@@ -73,7 +75,9 @@ struct verdict_port {
 		uint64_t replied_ms;	 /* the application has answered, and not only its kernel */
 		uint64_t longest_silence_ms; /* that ended without a fault; it fades with replies */
 		uint64_t stop_ms;
-		enum fault stop;    /* of the latest finding that had one */
+		enum fault stop; /* of the latest finding that had one */
+		/* The latest two of each kind in verdict_traffic, newest first. */
+		uint64_t lost_request_ms[2], lost_reply_ms[2];
 		uint32_t answers;   /* observations with an answer, since the last long pause */
 		uint32_t newcomers; /* served clients that were not known, likewise */
 		uint32_t repeats;   /* SYN-ACKs without a SYN, since it last served a flow */
@@ -126,7 +130,7 @@ struct verdict_port {
 	struct verdict_comparison {
 		uint64_t began_ms, end_ms, next_ms;
 		uint64_t shortfall_ms; /* when there last was one */
-		uint64_t idle_ms;      /* when last no sibling was serving */
+		uint64_t idle_ms;      /* when last no sibling was serving most of its flows */
 		uint64_t selected_ms;  /* when last a full sibling selected its flows */
 		uint64_t level_ms;     /* when the siblings last had no better share */
 		uint64_t alike_ms; /* when all siblings last did no better than the faulty port */

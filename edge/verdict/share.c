@@ -2,30 +2,20 @@
 #include "edge/verdict/share.h"
 
 #include <math.h>
-#include <string.h>
 #include <sys/param.h>
 
-#define SPAN_MS 500u
-#define SPAN_AGE_MS 30000u /* an older span belongs to the past */
-#define DUE_MS 1000u	   /* a younger span's flows may still be waiting for their replies */
-#define LASTING_MS 2000u   /* between the first and the last span of a shortfall */
-#define LULL_MS 6000u	   /* likewise, if it may be a lull or a narrow path */
+#define LASTING_MS 2000u /* between the first and the last span of a shortfall */
+#define LULL_MS 6000u	 /* likewise, if it may be a lull or a narrow path */
 #define LASTING_SPANS 3u
-#define PAUSE_MS 4000u /* without a new flow */
-#define STALE_MS 10000u
-#define RECENT_MS 2500u
 #define BYSTANDER_MS 8000u /* another client that was served delays a fault for so long */
-#define POLL_MAX_MS 60000u /* the longest poll that is waited for */
 #define YIELDED_FLOWS 4	   /* in one span; twice the usual number */
 #define BURST_FACTOR 3	   /* a span with so many times the flows of all others has a burst */
 #define BURST_SPANS 2u	   /* that one burst can fall into */
 #define PRECEDING_SPANS 6u
 #define POLL_RUN_SPANS 5u /* chance rarely fills so many in a row with long polls alone */
-#define PAST_FADE (1 - 1.0f / VERDICT_SPANS)
 
-#define CLEAN_BELOW 0.85f /* of the expected share; a smaller shortfall is ignored */
-#define BELOW 0.7f	  /* likewise, if junk or long polls make the share vary */
-#define FAR_BELOW 0.4f	  /* likewise, if no sibling confirms it */
+#define BELOW 0.7f     /* replaces VERDICT_CLEAN_BELOW if junk or long polls make the share vary */
+#define FAR_BELOW 0.4f /* likewise, if no sibling confirms it */
 #define PARTIAL_MARGIN 1.4f
 #define RISEN 1.5f
 #define RISE_EVIDENCE 3
@@ -46,120 +36,11 @@
 #define RETRY_EVIDENCE 2   /* one */
 #define LOSS_EVIDENCE 2	   /* two standard deviations in the number of served flows */
 
-/* ---- counting */
-
-static void add(struct verdict_counts *sum, const struct verdict_counts *c, float factor)
-{
-	sum->asked += factor * c->asked;
-	sum->served += factor * c->served;
-	sum->seconds += factor * c->seconds;
-	sum->late += factor * c->late;
-	sum->missed += factor * c->missed;
-	sum->import_asked += factor * c->import_asked;
-	sum->import_served += factor * c->import_served;
-}
-
-static bool is_witnessed(const struct verdict_span *s)
-{
-	return 2 * s->usual > s->witnesses;
-}
-
-static bool is_short(const struct verdict_counts *c)
-{
-	return c->served - c->late < CLEAN_BELOW * c->asked;
-}
-
-/* Junk that comes after the last client says nothing about the application. */
-static void retire_span(struct verdict_history *h)
-{
-	const struct verdict_span *s = &h->span[--h->span_count];
-
-	if (!is_witnessed(s) && h->served_ms < s->at_ms)
-		return;
-	add(&h->past, &h->past, PAST_FADE - 1);
-	add(&h->past, &s->counts, 1);
-	h->past_spans = h->past_spans * PAST_FADE + 1;
-}
-
-static void note_times(struct verdict_history *h, const struct verdict_counts *c, uint64_t now_ms)
-{
-	if (c->asked > 0) {
-		if (now_ms - h->asked_ms > PAUSE_MS)
-			h->asking_ms = now_ms;
-		h->asked_ms = now_ms;
-		h->waiting_ms = h->waiting_ms ?: now_ms;
-	}
-	if (c->late && h->waiting_ms)
-		h->longest_wait_ms =
-			MAX(h->longest_wait_ms, MIN(now_ms - h->waiting_ms, POLL_MAX_MS));
-	if (c->served && c->served >= c->asked)
-		h->waiting_ms = 0;
-	if (c->served > c->late && c->served - c->late >= c->asked)
-		h->prompt_ms = now_ms;
-}
-
-static void note_backlog(struct verdict_backlog *b, const struct verdict_counts *c, uint64_t now_ms)
-{
-	/* After a whole period without a late reply, the older flows will get none. */
-	if (now_ms >= b->period_ms + POLL_MAX_MS)
-		*b = (struct verdict_backlog){.flows = b->has_late_reply ? b->flows : b->added,
-					      .period_ms = now_ms};
-	b->flows += c->asked - c->served;
-	b->added += c->asked - c->served;
-	b->has_late_reply |= c->late > 0;
-	/* A late reply without a waiting flow shows that some flows began before the history. */
-	if (b->flows < 0)
-		b->flows = c->late ? INFINITY : 0;
-}
-
-void verdict_history_add(struct verdict_history *h, const struct verdict_flows *f, uint64_t now_ms)
-{
-	struct verdict_span *s = h->span;
-
-	while (h->span_count && now_ms - s[h->span_count - 1].at_ms > SPAN_AGE_MS)
-		retire_span(h);
-	if (f->clients.asked || f->clients.served || f->clients.replied)
-		h->sample[h->next_sample++ % VERDICT_SAMPLES] =
-			(struct verdict_sample){now_ms, f->clients};
-	if (!f->counts.asked && !f->counts.served && !f->counts.missed && !f->counts.import_asked)
-		return;
-	if (!h->span_count || now_ms - s->at_ms >= SPAN_MS) {
-		float seconds = (float)MIN(s->at_ms ? now_ms - s->at_ms : SPAN_MS, PAUSE_MS) / 1000;
-
-		if (h->span_count == VERDICT_SPANS)
-			retire_span(h);
-		memmove(s + 1, s, h->span_count++ * sizeof(*s));
-		*s = (struct verdict_span){
-			.at_ms = now_ms, .counts.seconds = seconds, .backlog = h->backlog.flows};
-	}
-	add(&s->counts, &f->counts, 1);
-	s->witnesses += f->witnesses;
-	s->usual += f->is_usual ? f->witnesses : 0;
-	s->yielded = MAX(s->yielded, f->yielded);
-	s->is_yielding |= f->is_yielding;
-	note_backlog(&h->backlog, &f->counts, now_ms);
-	note_times(h, &f->counts, now_ms);
-	if (!f->clients.served)
-		return;
-	if (f->clients.served != h->served_client)
-		h->other_served_ms = h->served_ms;
-	h->served_client = f->clients.served;
-	h->served_ms = now_ms;
-}
-
-void verdict_history_restart(struct verdict_history *h, uint64_t since_ms)
-{
-	while (h->span_count && h->span[h->span_count - 1].at_ms < since_ms)
-		retire_span(h);
-	h->span_count = 0;
-	h->span->at_ms = 0; /* the time out of use is no pause of the clients */
-}
-
 /* ---- evidence */
 
 static float tolerated_share(float expected)
 {
-	return (expected >= SHARE_CLEAN ? CLEAN_BELOW : BELOW) * expected;
+	return (expected >= SHARE_CLEAN ? VERDICT_CLEAN_BELOW : BELOW) * expected;
 }
 
 /* This is the logarithm of the likelihood ratio of two binomial distributions. */
@@ -220,7 +101,7 @@ static struct window empty_window(const struct verdict_history *h)
 	struct window w = {.before = h->past, .spans_before = h->past_spans + (float)h->span_count};
 
 	for (size_t i = 0; i < h->span_count; i++)
-		add(&w.before, &h->span[i].counts, 1);
+		verdict_counts_add(&w.before, &h->span[i].counts, 1);
 	return w;
 }
 
@@ -228,36 +109,38 @@ static void widen(struct window *w, const struct verdict_span *s, uint64_t now_m
 {
 	struct verdict_counts c = s->counts;
 	float kept = 0; /* the part of its flows that the port has not yielded */
+	float witnessed;
 
-	add(&w->before, &c, -1);
+	verdict_counts_add(&w->before, &c, -1);
 	w->spans_before--;
 	w->seconds += c.seconds;
-	if (now_ms - s->at_ms < DUE_MS)
+	if (now_ms - s->at_ms < VERDICT_DUE_MS)
 		c.asked = MIN(c.asked, c.served);
 	if (c.asked > 0) {
 		kept = s->is_yielding ? MAX(1 - YIELDED_FLOWS / s->counts.asked, 0.5f) : 1;
 		w->kept_seconds += c.seconds * (1 - s->yielded);
 	}
 	c.seconds *= kept;
-	add(&w->counts, &c, 1);
+	verdict_counts_add(&w->counts, &c, 1);
 	w->waiting += s->counts.asked - c.asked;
-	w->unshared += now_ms - s->at_ms < RECENT_MS ? c.asked : 0;
+	w->unshared += now_ms - s->at_ms < VERDICT_RECENT_MS ? c.asked : 0;
 	w->is_mixed |= c.served && w->last_short_ms;
 	w->spans += kept;
-	w->witnessed += fminf(s->usual, c.asked);
-	w->lost_max = fmaxf(w->lost_max, fminf(s->usual, c.asked) - c.served);
+	witnessed = fminf(s->usual, c.asked);
+	w->witnessed += witnessed;
+	w->lost_max = fmaxf(w->lost_max, witnessed - c.served);
 	w->strangers += fmaxf(c.asked - s->witnesses, 0);
 	w->first_ms = s->at_ms;
 	if (w->span_count < LASTING_SPANS) {
-		add(&w->newest, &s->counts, 1);
+		verdict_counts_add(&w->newest, &s->counts, 1);
 		w->has_new_witness |= s->usual > 0;
 	}
 	if (!w->span_count++)
-		w->is_ongoing = is_short(&s->counts);
-	if (!is_short(&c))
+		w->is_ongoing = verdict_counts_are_short(&s->counts);
+	if (!verdict_counts_are_short(&c))
 		return;
 	w->short_spans++;
-	w->witnessed_spans += is_witnessed(s);
+	w->witnessed_spans += verdict_span_is_witnessed(s);
 	w->last_short_ms = w->last_short_ms ?: s->at_ms;
 }
 
@@ -269,7 +152,7 @@ static float preceding_share(const struct verdict_history *h, size_t first)
 	if (first < h->span_count && h->span[first].counts.served)
 		first++; /* the fall may have begun in it */
 	for (size_t i = first; i < MIN(h->span_count, first + PRECEDING_SPANS); i++)
-		add(&sum, &h->span[i].counts, 1);
+		verdict_counts_add(&sum, &h->span[i].counts, 1);
 	/* One reply may lie in the span after its request. */
 	return sum.asked > sum.served + 1 ? sum.served / sum.asked : 1;
 }
@@ -287,7 +170,7 @@ static float expected_share(const struct verdict_history *h, const struct window
 	if (10 * prompt >= c->served)
 		return fminf(prompt / (w->counts.served ? asked + 1 : asked),
 			     preceding_share(h, w->span_count));
-	if (w->counts.served || now_ms < h->asking_ms + h->longest_wait_ms + PAUSE_MS)
+	if (w->counts.served || now_ms < h->asking_ms + h->longest_wait_ms + VERDICT_PAUSE_MS)
 		return 0;
 	return MIN(c->served / asked, SHARE_SLOW);
 }
@@ -386,7 +269,7 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 		.is_lasting = w->short_spans >= LASTING_SPANS &&
 			      (!c->served || is_still_short(w, expected)) &&
 			      w->last_short_ms - w->first_ms >= lasting_ms &&
-			      now_ms - w->last_short_ms <= PAUSE_MS,
+			      now_ms - w->last_short_ms <= VERDICT_PAUSE_MS,
 		.is_slow = 2 * c->late > c->served,
 		.keeps_pace = c->missed && c->served + c->missed >= BELOW * served_before(w),
 		.may_have_polls = may_have_polls(w),
@@ -525,8 +408,8 @@ static void discount_one_client(const struct verdict_history *h, struct verdict_
 
 static bool is_pending(const struct verdict_history *h, uint64_t now_ms)
 {
-	for (size_t i = 0; i < h->span_count && now_ms - h->span[i].at_ms < STALE_MS; i++)
-		if (is_short(&h->span[i].counts))
+	for (size_t i = 0; i < h->span_count && now_ms - h->span[i].at_ms < VERDICT_STALE_MS; i++)
+		if (verdict_counts_are_short(&h->span[i].counts))
 			return true;
 	return false;
 }
@@ -574,9 +457,9 @@ static struct verdict_share judge_spans(const struct verdict_history *h, float l
 	w.growth = growth;
 	for (size_t i = 0; i < h->span_count; i++) {
 		widen(&w, &h->span[i], now_ms);
-		if (is_restored(&w, 1) && !is_short(&w.counts))
+		if (is_restored(&w, 1) && !verdict_counts_are_short(&w.counts))
 			break;
-		if (w.short_spans < 2 || !is_short(&h->span[i].counts) ||
+		if (w.short_spans < 2 || !verdict_counts_are_short(&h->span[i].counts) ||
 		    (w.counts.served > w.counts.late &&
 		     w.counts.served == h->span[i].counts.served))
 			continue;
@@ -642,7 +525,7 @@ struct verdict_share verdict_history_retry(const struct verdict_history *h, floa
 	for (size_t i = 0; i < h->span_count; i++)
 		widen(&w, &h->span[i], now_ms);
 	if ((proof->expected > SHARE_SLOW || may_have_polls(&w)) &&
-	    now_ms < (proof->at_ms ?: now_ms) + POLL_MAX_MS)
+	    now_ms < (proof->at_ms ?: now_ms) + VERDICT_POLL_MAX_MS)
 		w.counts.served -= w.counts.late;
 	s = describe(&w, expected, now_ms);
 	s.is_witnessed |= !s.served && w.witnessed_spans;
@@ -653,56 +536,4 @@ struct verdict_share verdict_history_retry(const struct verdict_history *h, floa
 	if (s.evidence >= RETRY_EVIDENCE)
 		s.shortfall = VERDICT_SHARE_FELL;
 	return s;
-}
-
-/* ---- for siblings */
-
-/* A port in doubt is judged by its worst recent stretch, so its siblings report theirs. */
-float verdict_history_recent(const struct verdict_history *h, bool is_import, uint64_t now_ms)
-{
-	float asked = 0, served = 0, worst = 1;
-
-	for (size_t i = 0; i < h->span_count && now_ms - h->span[i].at_ms < STALE_MS; i++) {
-		const struct verdict_counts *c = &h->span[i].counts;
-		uint64_t age_ms = now_ms - h->span[i].at_ms;
-
-		if (!asked && age_ms > RECENT_MS)
-			break;
-		asked += is_import ? c->import_asked : c->asked;
-		served += is_import ? c->import_served : c->served - c->late;
-		if (asked > 0 && age_ms >= DUE_MS)
-			worst = MIN(worst, served / asked);
-	}
-	return asked < 2 ? -1 : MIN(worst, MIN(served, asked) / (asked + 1));
-}
-
-float verdict_history_usual(const struct verdict_history *h)
-{
-	return (h->past.served - h->past.late) / MAX(MAX(h->past.asked, h->past.served), 1);
-}
-
-float verdict_history_legacy(const struct verdict_history *h, uint64_t now_ms)
-{
-	struct verdict_history before = *h;
-
-	verdict_history_restart(&before, h->prompt_ms + 1);
-	return now_ms < h->prompt_ms + VERDICT_HEIR_MS ? verdict_history_usual(&before) : 0;
-}
-
-bool verdict_history_is_imported(const struct verdict_history *h)
-{
-	struct verdict_counts sum = {0};
-
-	for (size_t i = 0; i < h->span_count; i++)
-		add(&sum, &h->span[i].counts, 1);
-	return 2 * sum.import_asked > sum.asked;
-}
-
-float verdict_history_flows_per_s(const struct verdict_history *h, uint64_t now_ms)
-{
-	float asked = 0;
-
-	for (size_t i = 0; i < h->span_count && now_ms - h->span[i].at_ms < RECENT_MS; i++)
-		asked += h->span[i].counts.asked;
-	return MAX(asked, 0) * 1000 / RECENT_MS;
 }

@@ -245,6 +245,7 @@ static void first(struct bf *b, const struct way *w, const struct bf_in *in, str
 	memset(&ret->left.pulse, 0, offsetof(struct dp_pulse, outcomes));
 	for (size_t i = 0; i < DP_SAMPLE_KINDS; i++)
 		ret->left.pulse.asked[i].at = !!ret->left.pulse.asked[i].at;
+	ret->left.pulse.latest[0].requested.at = !!ret->left.pulse.latest[0].requested.at;
 	bf_flow_each(b, false, false, fwd_cb, ret);
 	bf_flow_each(b, false, true, rev_cb, ret);
 }

@@ -125,7 +125,7 @@ class Case:
         yield self.mesh.lab(f"lab_ctl {EDGE} {trace} || true")
 
     def _verb(self):
-        return "log" if self.has("app=one-way") else "ask"
+        return "log" if self.has("app=one-way") else self.fault.verb
 
     def _await_vip(self):
         """A segment needs some seconds to elect a holder."""

@@ -162,7 +162,7 @@ class Stream:
             self.open.add(sent)
             try:
                 server = yield from flow.connect()
-                if not server or self.verb == "poll":
+                if not server or self.verb in ("poll", "page"):
                     server = yield from flow.ask(self.verb, self.size, self.timeout_s)
                 if self.vanishes:
                     flow.sock.setsockopt(socket.IPPROTO_TCP, TCP_REPAIR, 1)

@@ -11,8 +11,9 @@ The hop of a fault is the place where the clients' packets stop:
   node_port    One of the last three, behind a node port that leaves no trace of which.
 
 Names in braces are the words of a backend; see service.py. No machine has the number
-254. The table lacks two faults that no node can observe: requests that are lost
-before the edge, and UDP replies that are lost after its last hook.
+254. The table lacks three faults that no node can observe: requests that are lost
+before the edge, UDP replies that are lost after its last hook, and the rest of a reply
+that a pod has begun.
 """
 
 import dataclasses
@@ -69,6 +70,7 @@ class Fault:
     listeners: int = 1  # on each port
     has_own_address: bool = False
     has_container_id: bool = False  # Its control group has the name that Docker gives.
+    verb: str = "ask"  # See fleetapp.c.
     request_bytes: int = 32
     noise: dict = None  # The arguments of Service.stream() for additional traffic.
     noise_reaches: str = APP
@@ -162,6 +164,11 @@ fault(
     nft(APP, "input", f"iif != lo {REQUEST} tcp flags ack drop"),
     needs="protocol=tcp",
 )
+LARGE = "meta length gt 1000"
+SINGLE_PACKETS = dict(request_bytes=1100, needs=f"{SEEN_TCP} app!=greeting")
+IN_PARTS = dict(request_bytes=1100, verb="page")
+DROP_LARGE_INPUT = nft(APP, "input", f"{OWN_REQUEST} {LARGE} drop")
+fault("input-drop-large", "worker", DROP_LARGE_INPUT, **SINGLE_PACKETS)
 REFUSES = dict(traceless="place=kubernetes")  # A closed port would answer alike.
 fault(
     "input-reject",
@@ -256,6 +263,9 @@ fault(
 fault("output-drop", "way_back", nft(APP, "output", f"oif != lo {REPLY} drop"))
 fault("output-reject", "way_back", nft(APP, "output", f"{OWN_REPLY} reject"))
 fault("postrouting-drop", "way_back", nft(APP, "postrouting", f"{OWN_REPLY} drop"))
+DROP_LARGE_OUTPUT = nft(APP, "output", f"{OWN_REPLY} {LARGE} drop")
+fault("output-drop-large", "way_back", DROP_LARGE_OUTPUT, **SINGLE_PACKETS)
+fault("output-drop-body", "way_back", DROP_LARGE_OUTPUT, needs=SEEN_TCP, **IN_PARTS)
 # A full queue also drops the container's answers to ARP. Without a permanent entry, the
 # requests would stop too, at a random moment.
 KNOWN_NEIGHBOUR = shell(
@@ -273,6 +283,14 @@ for name, *damage, needs in [
     ("full-queue", KNOWN_NEIGHBOUR, full_queue(APP, "eth0"), CONTAINED),
 ]:
     fault(f"egress-{name}", "way_back", *damage, needs=needs, **ENDS_LATE)
+fault(
+    "egress-drop-body",
+    "way_back",
+    nft(APP, "egress device eth0", f"{REPLY} {LARGE} drop", "netdev"),
+    needs="protocol=tcp place=container",
+    **IN_PARTS,
+    **ENDS_LATE,
+)
 fault(
     "output-changes-port",
     "way_back",
@@ -331,6 +349,13 @@ fault(
     "way_back",
     nft(ROUTER, "forward", f"iifname {NODE} {VIP_REPLY} drop"),
     needs=f"protocol=tcp return=direct near!=3 standby=default {VIA_TUNNEL} {ALONE}",
+)
+fault(
+    "provider-drops-direct-body",
+    "way_back",
+    nft(ROUTER, "forward", f"iifname {NODE} {VIP_REPLY} {LARGE} drop"),
+    needs=f"{SEEN_TCP} return=direct near!=3 standby=default {VIA_TUNNEL} {ALONE}",
+    **IN_PARTS,
 )
 
 # ---- Changes by an operator. Another backend always has room.
@@ -426,6 +451,16 @@ calm(
     "protocol-scan",
     dict(STRANGERS, ports=OTHER_PROTOCOL),
     declared_ports=[PORT, OTHER_PROTOCOL],
+)
+# These strangers complete their handshakes, but get and acknowledge no reply.
+# A backend that has no other clients cannot be told from a faulty one.
+DEAF = f"{VIP_REPLY} {{nft_ip}} daddr != {{clients}} tcp flags psh drop"
+fault(
+    "calm-deaf-clients",
+    "",
+    nft(ROUTER, "forward", DEAF),
+    noise=STRANGERS,
+    needs=f"protocol=tcp origin=home clients=many {ALONE}",
 )
 calm("syn-flood", FLOOD, needs="protocol=tcp closed=default")
 calm("garbage", dict(STRANGERS, verb="garbage"), needs="app!=greeting")

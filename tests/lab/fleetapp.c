@@ -3,6 +3,7 @@
  *
  * A reply is "NAME CLIENT " and a copy of the request. The request's first word decides:
  *   ask    a reply at once
+ *   page   the same, but the copy follows in a packet of its own, as a body follows its header
  *   hold   the same, for an established flow; no mode affects it over TCP
  *   poll   a reply after POLL_S
  *   log    no reply; the line goes to stderr
@@ -142,6 +143,12 @@ static void say(const struct peer *to, const char *text)
 		(void)sendto(to->fd, text, strlen(text), 0, (const void *)&to->addr, to->addr_len);
 }
 
+static void say_in_parts(const struct peer *to, const char *text, size_t first_bytes)
+{
+	(void)send(to->fd, text, first_bytes, 0);
+	say(to, text + first_bytes);
+}
+
 static void reply(const struct peer *to, const char *request)
 {
 	char host[64] = "", text[2200];
@@ -151,6 +158,8 @@ static void reply(const struct peer *to, const char *request)
 	snprintf(text, sizeof(text), "%s %s %s", name, host, request);
 	if (starts(request, "log"))
 		dprintf(STDERR_FILENO, "%s", text);
+	else if (starts(request, "page"))
+		say_in_parts(to, text, strlen(text) - strlen(request));
 	else
 		say(to, text);
 }
@@ -180,7 +189,8 @@ static void serve(struct peer *from, const char *request)
 		polls[i].peer = *from;
 		polls[i].due_ms = now_ms() + POLL_S * 1000L;
 		snprintf(polls[i].request, sizeof(polls[i].request), "%.63s", request);
-	} else if (starts(request, "ask") || starts(request, "hold") || starts(request, "log")) {
+	} else if (starts(request, "ask") || starts(request, "page") || starts(request, "hold") ||
+		   starts(request, "log")) {
 		reply(from, request);
 	}
 }

@@ -117,15 +117,16 @@ struct backends_state {
 	uint32_t idle_slot;    /* where agent_idle_look() goes on */
 	uint64_t idle_next_ms; /* when its next round may begin */
 	uint32_t health_ticks;
-	uint32_t exam_count;		 /* ports under examination */
-	uint32_t inspections_left;	 /* in this tick */
-	uint32_t proxy_waited_ms;	 /* by agent_proxy_open_ports(), in this second */
-	uint64_t sockets_next_ms;	 /* when agent_host_containers_look() is due */
-	int proxy_fd;			 /* 0: not connected to edgeproxy */
-	uint32_t proxy_tag;		 /* of the packets that edgeproxy admits */
-	struct proxy_trailer proxy_said; /* in its latest answer */
-	bool is_proxy_exposed;		 /* by that answer, its ports admit everyone */
-	size_t proxy_answer_count;	 /* of its rules */
+	uint32_t exam_count;		       /* ports under examination */
+	uint32_t awake_count;		       /* of own_awake, at the latest tick */
+	uint32_t inspections_left, looks_left; /* in this tick */
+	uint32_t proxy_waited_ms;	       /* by agent_proxy_open_ports(), in this second */
+	uint64_t sockets_next_ms;	       /* when agent_host_containers_look() is due */
+	int proxy_fd;			       /* 0: not connected to edgeproxy */
+	uint32_t proxy_tag;		       /* of the packets that edgeproxy admits */
+	struct proxy_trailer proxy_said;       /* in its latest answer */
+	bool is_proxy_exposed;		       /* by that answer, its ports admit everyone */
+	size_t proxy_answer_count;	       /* of its rules */
 	uint64_t proxy_answer_ms;
 	bool knows_proxy_ports; /* it has answered, is absent, or was told to close all */
 	bool is_proxy_due, is_proxy_empty; /* the rules may have changed; none were sent last */

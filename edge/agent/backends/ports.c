@@ -48,8 +48,10 @@ void agent_exams_drop(struct own_backend *o)
 void agent_ports_free(struct own_backend *o)
 {
 	agent_exams_drop(o);
-	for (size_t i = 0; i < o->port_count; i++)
+	for (size_t i = 0; i < o->port_count; i++) {
 		free(o->port[i].record.history);
+		free(o->port[i].delivery);
+	}
 	free(o->port);
 }
 
@@ -69,6 +71,7 @@ static void set_ports(struct own_backend *o, const struct model_port *want, size
 		if (old && old->record.range.lo == range.lo && old->record.range.hi == range.hi) {
 			port[i] = *old;
 			old->exam = NULL;
+			old->delivery = NULL;
 			old->record.history = NULL;
 		} else {
 			port[i].record = (struct verdict_port){
@@ -213,7 +216,8 @@ bool agent_ports_are_suspect(const struct own_backend *o)
 		const struct verdict_port *r = &o->port[i].record;
 
 		if (r->silence.since_ms || r->fault || r->silence.findings || r->share.is_pending ||
-		    r->group.suspects || o->port[i].exam)
+		    r->group.suspects || o->port[i].exam ||
+		    (o->port[i].delivery && o->port[i].delivery->count))
 			return true;
 	}
 	return false;

@@ -5,6 +5,7 @@
 
 #include "edge/agent/backends/backends.h"
 #include "edge/health/listener.h"
+#include "edge/verdict/delivery.h"
 #include "edge/verdict/exam.h"
 
 #define PATH_PROBE_MSS 1220 /* some firewalls drop a SYN without this option */
@@ -14,7 +15,8 @@
 struct own_port {
 	struct verdict_port record;
 	struct model_unserved unserved;
-	bool is_checked;	  /* record.port is the health check's port */
+	struct verdict_delivery *delivery; /* NULL for UDP, and before the first traffic */
+	bool is_checked;		   /* record.port is the health check's port */
 	bool is_target_dead;	  /* of a proxied range, whose ports still accept clients */
 	bool is_target_untried;	  /* of a proxied UDP port: its target has taken no datagram */
 	bool sees_pods;		  /* the latest inspection has found the socket in the pods */
@@ -65,6 +67,12 @@ void agent_ports_free(struct own_backend *o);
 struct ip_addr agent_port_sampled(const struct own_backend *o, const struct own_port *p,
 				  const struct dp_sample *s);
 enum dp_sample_kind agent_port_sample_kind(const struct own_port *p);
+
+/* ---- connections.c */
+/* verdict_delivery_step() for the traffic between o->seen and `now`. */
+uint32_t agent_connections_follow(struct own_backend *o, struct own_port *p,
+				  const struct dp_pulse *now, struct verdict_traffic *t,
+				  uint64_t now_ms);
 
 /* ---- pods.c */
 /* Sums the queues and counters of the pods behind a UDP node port. False: a ready pod is invisible, or none has the socket. */

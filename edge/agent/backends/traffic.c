@@ -10,6 +10,7 @@
 
 #define REFUSING_MS 30000      /* service_full lasts so long after the last refusal */
 #define INSPECTIONS_PER_TICK 4 /* each takes 0.3 ms, or 4 ms for TCP in a container */
+#define LOOKS_PER_TICK 200     /* at the sockets of connections; each is one system call */
 #define IDLE_ROUND_MS 2500u    /* so that two looks at each socket take well under 10 s */
 #define IDLE_CPU_MS 10u	       /* a second; with very many backends, a round takes longer */
 #define IDLE_LATE_CPU_MS 2u    /* likewise, once a round is too slow to be ahead of the clients */
@@ -25,17 +26,19 @@ static void read_tallies(const struct dp_tallies *before, const struct dp_tallie
 		t->clients.served = now->served_client;
 }
 
-static void observe_port(struct own_backend *o, size_t idx, const struct dp_pulse *now,
-			 uint64_t now_ms)
+/* Returns the number of flows whose replies were not delivered. */
+static uint32_t observe_port(struct own_backend *o, size_t idx, const struct dp_pulse *now,
+			     uint64_t now_ms)
 {
 	struct own_port *p = &o->port[idx];
 	enum dp_sample_kind kind = agent_port_sample_kind(p);
 	struct verdict_traffic t = {.asked_bytes = now->asked[kind].bytes};
 	const struct dp_sample *served = &now->served[kind],
 			       *served_before = &o->seen->served[kind];
+	uint32_t undelivered;
 
 	if (!p->record.history && !(p->record.history = calloc(1, sizeof(*p->record.history))))
-		return;
+		return 0;
 	for (size_t i = 0; i < DP_SIGNS; i++)
 		t.sign[i] = now->signs[idx][i] - o->seen->signs[idx][i];
 	read_tallies(&o->seen->tallies[idx], &now->tallies[idx], &t);
@@ -59,7 +62,9 @@ static void observe_port(struct own_backend *o, size_t idx, const struct dp_puls
 		o->unanswered_ms = 0;
 	else if (t.sign[DP_SIGN_REQUEST] && !o->unanswered_ms)
 		o->unanswered_ms = now_ms;
+	undelivered = agent_connections_follow(o, p, now, &t, now_ms);
 	verdict_port_observe(&p->record, &t, now_ms);
+	return undelivered;
 }
 
 /* The kernel completes handshakes for an application that hangs. Returns the change in the number of such connections. */
@@ -97,7 +102,7 @@ static bool observe(struct own_backend *o, uint64_t now_ms)
 		return false;
 	now = *live;
 	for (size_t i = 0; i < o->port_count; i++) {
-		observe_port(o, i, &now, now_ms);
+		unserved += (int32_t)observe_port(o, i, &now, now_ms);
 		accepted += (uint16_t)(now.tallies[i].count[DP_TALLY_ACCEPTED] -
 				       o->seen->tallies[i].count[DP_TALLY_ACCEPTED]);
 		unserved +=
@@ -212,18 +217,21 @@ void agent_traffic_tick(struct agent *a)
 	uint64_t now_ms = agent_now_ms(a);
 	struct own_backends *awake = &a->backends->own_awake;
 	struct own_backend *o, *first_waiting = NULL;
-	uint32_t exam_count = 0;
+	uint32_t exam_count = 0, awake_count = 0;
 
 	take_arrivals(a);
 	path_prober_tick(&a->backends->prober, now_ms);
 	wake_busy(a->backends);
 	a->backends->inspections_left = INSPECTIONS_PER_TICK;
+	a->backends->looks_left = LOOKS_PER_TICK;
 	TAILQ_FOREACH(o, awake, awake)
 	{
 		if (!a->backends->inspections_left && !first_waiting)
 			first_waiting = o;
 		exam_count += backend_tick(o, now_ms);
+		awake_count++;
 	}
+	a->backends->awake_count = awake_count;
 	a->backends->exam_count = exam_count;
 	/* Backends take turns, so that known faults cannot use up the inspections of every tick. */
 	while (first_waiting && (o = TAILQ_FIRST(awake)) != first_waiting) {

@@ -1,0 +1,284 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* One TCP port in virtual time. Its application answers every connection, and a table says what becomes of each reply. */
+#include <netinet/in.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "edge/verdict/delivery.h"
+#include "edge/verdict/exam.h"
+
+#define TICK_MS 50u
+#define CONNECTIONS_MAX 8192
+#define USUAL 1 /* the first of eight clients */
+#define STRANGER 101
+
+enum fate {
+	ARRIVES,
+	TRICKLES,      /* segments are repeated, but the client acknowledges more and more */
+	WAITS,	       /* for a client that does not read */
+	LOSES_BODY,    /* the header passes */
+	LOSES_LATER,   /* the same, but the body is sent after 0.3 s */
+	LOSES_REPLY,   /* no part of it passes the hooks */
+	LOSES_REQUEST, /* only the handshake passes */
+	IS_POLL,       /* a late reply arrives */
+	IS_IGNORED,
+};
+
+struct stream {
+	enum fate fate;
+	unsigned every_ms, first_client;
+};
+
+static struct {
+	struct verdict_port port;
+	struct verdict_history history;
+	struct verdict_delivery delivery;
+	struct {
+		enum fate fate;
+		uint64_t began_ms;
+	} socket[CONNECTIONS_MAX]; /* by client port */
+	uint16_t socket_count;
+	uint64_t now_ms, exam_end_ms;
+	unsigned looks, unserved;
+} w;
+
+static struct ip_addr address(unsigned client)
+{
+	return (struct ip_addr){{0xfd, (uint8_t)client}};
+}
+
+static bool look(void *arg, const struct verdict_connection *c, struct dp_look *ret_look)
+{
+	enum fate fate = w.socket[c->client_port].fate;
+	uint16_t age_ms = (uint16_t)(w.now_ms - w.socket[c->client_port].began_ms);
+
+	(void)arg;
+	w.looks++;
+	*ret_look = (struct dp_look){.has_received = fate != LOSES_REQUEST};
+	if (fate == ARRIVES || fate >= LOSES_REQUEST || (fate == LOSES_LATER && age_ms < 300))
+		return true;
+	ret_look->is_sending = true;
+	ret_look->attempts = fate == WAITS ? 2 : age_ms / 300;
+	ret_look->acked = fate == TRICKLES ? age_ms : 200;
+	return true;
+}
+
+static void open_connection(struct stream s, struct verdict_traffic *t,
+			    struct verdict_samples *samples)
+{
+	uint16_t id = w.socket_count++;
+	struct verdict_connection c = {address(s.first_client + id % 8), id, 80};
+	uint16_t tag = verdict_client_tag(&c.client);
+
+	assert_true(id < CONNECTIONS_MAX);
+	w.socket[id].fate = s.fate;
+	w.socket[id].began_ms = w.now_ms;
+	t->sign[DP_SIGN_OPENED] = t->sign[DP_SIGN_ACCEPTED] = t->sign[DP_SIGN_REQUEST] += 1;
+	if (s.fate != LOSES_REQUEST)
+		t->sign[DP_SIGN_ACKED]++;
+	t->tally[DP_TALLY_ASKED] = t->tally[DP_TALLY_ACCEPTED] += 1;
+	t->asked = c.client;
+	t->clients.asked = tag;
+	samples->requested = c;
+	if (s.fate == LOSES_REPLY || s.fate == LOSES_REQUEST || s.fate == IS_IGNORED)
+		return;
+	t->sign[DP_SIGN_REPLY]++;
+	t->tally[DP_TALLY_SERVED]++;
+	t->served = c.client;
+	t->clients.served = t->clients.replied = tag;
+	if (s.fate == IS_POLL)
+		t->tally[DP_TALLY_LATE]++;
+	else
+		samples->replied[samples->replied_count++] = c;
+}
+
+static void examine(void)
+{
+	const struct verdict_exam exam = {.socket = VERDICT_SOCKET_FOUND, .is_answer_due = true};
+
+	if (w.exam_end_ms == w.now_ms) {
+		verdict_port_exam_end(&w.port, verdict_examine(&w.port, &exam, w.now_ms), w.now_ms);
+		w.exam_end_ms = 0;
+	}
+	if (!w.exam_end_ms && verdict_port_wants_exam(&w.port, w.now_ms)) {
+		verdict_port_exam_begin(&w.port, w.now_ms);
+		w.exam_end_ms = w.now_ms + VERDICT_ROUND_MS;
+	}
+}
+
+/* Returns the number of ticks in which the port had a fault. */
+static unsigned play(unsigned duration_ms, struct stream first, struct stream second)
+{
+	unsigned faulty = 0;
+
+	for (unsigned ms = 0; ms < duration_ms; ms += TICK_MS) {
+		struct verdict_samples samples = {.pause_ms = 125, .look = look};
+		struct verdict_traffic t = {.asked_bytes = 60};
+		const struct stream streams[] = {first, second};
+
+		w.now_ms += TICK_MS;
+		for (unsigned i = 0; i < 2; i++) {
+			const struct stream s = streams[(ms / TICK_MS + i) % 2]; /* in turns */
+
+			if (s.every_ms && ms % s.every_ms == 0)
+				open_connection(s, &t, &samples);
+		}
+		t.sign[DP_SIGN_PROBE_SENT] = t.sign[DP_SIGN_PROBE_ANSWERED] = w.exam_end_ms != 0;
+		w.unserved += verdict_delivery_step(&w.delivery, &w.port, &samples, &t, w.now_ms);
+		verdict_port_observe(&w.port, &t, w.now_ms);
+		examine();
+		faulty += w.port.fault != FAULT_NONE;
+	}
+	return faulty;
+}
+
+static unsigned play_clients(unsigned duration_ms, enum fate fate, unsigned every_ms)
+{
+	return play(duration_ms, (struct stream){fate, every_ms, USUAL}, (struct stream){0});
+}
+
+static void begin(unsigned every_ms)
+{
+	w = (typeof(w)){.now_ms = 1000000,
+			.port = {.l4_proto = IPPROTO_TCP,
+				 .range = {80, 80},
+				 .is_required = true,
+				 .history = &w.history}};
+	assert_int_equal(play_clients(10000, ARRIVES, every_ms), 0);
+}
+
+static const unsigned pauses_ms[] = {50, 250, 1000};
+#define PAUSES (sizeof(pauses_ms) / sizeof(*pauses_ms))
+
+static void test_each_loss_gets_its_name_within_eight_seconds_and_ends_with_the_repair(void **state)
+{
+	static const struct {
+		enum fate fate;
+		enum fault want;
+	} cases[] = {{LOSES_BODY, FAULT_UNDELIVERED},
+		     {LOSES_REPLY, FAULT_UNDELIVERED},
+		     {LOSES_REQUEST, FAULT_BLOCKED},
+		     {IS_IGNORED, FAULT_MUTE}};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++)
+		for (size_t k = 0; k < PAUSES; k++) {
+			begin(pauses_ms[k]);
+			play_clients(8000, cases[i].fate, pauses_ms[k]);
+			assert_int_equal(w.port.fault, cases[i].want);
+			assert_int_equal(play_clients(20000, cases[i].fate, pauses_ms[k]),
+					 20000 / TICK_MS);
+			play_clients(8000, ARRIVES, pauses_ms[k]);
+			assert_int_equal(w.port.fault, FAULT_NONE);
+		}
+}
+
+static void test_slow_clients_are_no_fault(void **state)
+{
+	(void)state;
+	for (enum fate fate = TRICKLES; fate <= WAITS; fate++)
+		for (size_t k = 0; k < PAUSES; k++) {
+			begin(pauses_ms[k]);
+			assert_int_equal(play_clients(30000, fate, pauses_ms[k]), 0);
+			assert_int_equal(w.unserved, 0);
+		}
+}
+
+static void test_strangers_that_take_no_reply_become_no_usual_clients(void **state)
+{
+	(void)state;
+	for (size_t k = 0; k < PAUSES; k++) {
+		const struct stream real = {ARRIVES, pauses_ms[k], USUAL};
+
+		begin(pauses_ms[k]);
+		assert_int_equal(play(20000, real, (struct stream){LOSES_BODY, TICK_MS, STRANGER}),
+				 0);
+		for (unsigned i = 0; i < 8; i++) {
+			const struct ip_addr stranger = address(STRANGER + i);
+
+			assert_false(verdict_port_knows(&w.port, &stranger));
+		}
+		assert_in_range(w.unserved, 350, 400);
+		assert_int_equal(play(20000, real, (struct stream){0}), 0);
+	}
+}
+
+/* Their replies counted as served until the first sample showed a loss. */
+static void test_such_strangers_do_not_raise_the_past_of_a_port(void **state)
+{
+	const struct stream real = {ARRIVES, 500, USUAL};
+	float served = 0;
+
+	(void)state;
+	begin(500);
+	play(3000, real, (struct stream){LOSES_BODY, TICK_MS, STRANGER});
+	for (size_t i = 0; i < w.history.span_count; i++)
+		served += w.history.span[i].counts.served;
+	assert_in_range(served, 20, 26);
+}
+
+/* A connection limit may leave a port only one connection to sample. */
+static void test_one_lost_reply_names_a_silence_but_not_a_later_one(void **state)
+{
+	(void)state;
+	for (int is_later = 0; is_later < 2; is_later++) {
+		begin(250);
+		play_clients(500, IS_IGNORED, 250);
+		play_clients(250, LOSES_REPLY, 250);
+		play_clients(is_later ? 3000 : 0, ARRIVES, 250);
+		play_clients(8000, IS_IGNORED, 250);
+		assert_int_equal(w.port.fault, is_later ? FAULT_MUTE : FAULT_UNDELIVERED);
+	}
+}
+
+static void test_neither_long_polls_nor_a_late_body_end_the_fault(void **state)
+{
+	const struct stream lost = {LOSES_LATER, 250, USUAL}, polls = {IS_POLL, 500, USUAL};
+
+	(void)state;
+	begin(250);
+	play_clients(8000, LOSES_BODY, 250);
+	assert_int_equal(play(20000, lost, polls), 20000 / TICK_MS);
+}
+
+static void test_old_connections_do_not_take_the_samples_of_requests(void **state)
+{
+	struct verdict_samples old = {.requested = {address(USUAL), 0, 80}, .look = look};
+
+	(void)state;
+	begin(250);
+	play_clients(1000, IS_IGNORED, 250);
+	assert_true(w.port.share.is_pending);
+	assert_int_equal(w.delivery.count, 0);
+	verdict_delivery_step(&w.delivery, &w.port, &old, &(struct verdict_traffic){0}, w.now_ms);
+	assert_int_equal(w.delivery.count, 0);
+}
+
+static void test_a_healthy_port_costs_eight_looks_a_second_at_most(void **state)
+{
+	(void)state;
+	begin(TICK_MS);
+	w.looks = 0;
+	play_clients(10000, ARRIVES, TICK_MS);
+	assert_in_range(w.looks, 40, 80);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(
+			test_each_loss_gets_its_name_within_eight_seconds_and_ends_with_the_repair),
+		cmocka_unit_test(test_slow_clients_are_no_fault),
+		cmocka_unit_test(test_strangers_that_take_no_reply_become_no_usual_clients),
+		cmocka_unit_test(test_such_strangers_do_not_raise_the_past_of_a_port),
+		cmocka_unit_test(test_one_lost_reply_names_a_silence_but_not_a_later_one),
+		cmocka_unit_test(test_neither_long_polls_nor_a_late_body_end_the_fault),
+		cmocka_unit_test(test_old_connections_do_not_take_the_samples_of_requests),
+		cmocka_unit_test(test_a_healthy_port_costs_eight_looks_a_second_at_most),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
