@@ -41,6 +41,14 @@ static struct probed *find_bypassed(const struct agent *a, const struct gossip_a
 	return p && p->relay_name[0] ? p : NULL;
 }
 
+/* The same, but also for a tunnel that the prober does not watch. Such a tunnel can break without getting a bypass. */
+static struct probed *find_unsure(const struct agent *a, const struct gossip_addr *addr)
+{
+	struct probed *p = agent_probed(a, addr->ip);
+
+	return p && (p->relay_name[0] || !p->facts.is_watched) ? p : NULL;
+}
+
 bool agent_direct_addr(const struct agent *a, const struct node_id *id,
 		       struct gossip_addr *ret_addr)
 {
@@ -114,7 +122,7 @@ static void note_relay(struct agent *a, const struct node_id *relay,
 {
 	struct gossip_addr addr;
 	struct probed *p =
-		agent_direct_addr(a, &envelope->far, &addr) ? find_bypassed(a, &addr) : NULL;
+		agent_direct_addr(a, &envelope->far, &addr) ? find_unsure(a, &addr) : NULL;
 
 	if (!p || !p->is_query_relay_sought)
 		return;
@@ -122,19 +130,32 @@ static void note_relay(struct agent *a, const struct node_id *relay,
 	p->is_query_relay_sought = false;
 }
 
+static void note_direct_reply(struct agent *a, const struct gossip_addr *from)
+{
+	struct probed *p = agent_probed(a, from->ip);
+
+	if (!p || p->relay_name[0])
+		return;
+	p->query_relay_id = p->relay_id = (struct node_id){0};
+	p->is_query_relay_sought = false;
+}
+
 void agent_direct_ask(struct agent *a, const struct node_id *id, const struct gossip_addr *addr,
 		      const struct flow_message *query, bool is_overdue)
 {
-	struct probed *p = find_bypassed(a, addr);
+	struct probed *p = find_unsure(a, addr);
 	uint8_t buf[GOSSIP_DIRECT_MAX];
 	int len = flow_message_encode(query, buf, sizeof(buf));
 
 	if (len <= 0)
 		return;
 	if (p) {
-		if (send_through(a, &p->query_relay_id, id, buf, (size_t)len) && !is_overdue)
+		bool is_sent = send_through(a, &p->query_relay_id, id, buf, (size_t)len);
+
+		if (is_overdue || (p->relay_name[0] && !is_sent))
+			seek_relay(a, p, id, buf, (size_t)len);
+		else if (p->relay_name[0])
 			return;
-		seek_relay(a, p, id, buf, (size_t)len);
 	}
 	/* A bypassed tunnel may be only lossy or narrow, or may just have been repaired. */
 	gossip_loop_send_direct(a->loop, addr, buf, (size_t)len);
@@ -178,6 +199,8 @@ void agent_flows_recv(struct agent *a, const struct node_id *sender, const struc
 	} else if (m.is_reply) {
 		if (envelope.tag)
 			note_relay(a, last_hop, &envelope);
+		else
+			note_direct_reply(a, from);
 		agent_survey_reply(a, sender, &m);
 	} else {
 		uint32_t end = m.read.piece + m.read.burst;
