@@ -29,9 +29,8 @@ struct verdict_delivery {
 		uint64_t began_ms, next_ms;
 		uint64_t first_ms;    /* when `first` was seen; 0 = never */
 		struct dp_look first; /* since the client last acknowledged data */
-		uint32_t
-			patience_ms; /* until then, a socket that has nothing to send proves nothing */
-		bool is_request;     /* the client is known to have sent data */
+		uint32_t patience_ms; /* for so long, an idle socket proves nothing */
+		bool is_request;      /* the client is known to have sent data */
 		struct verdict_held {
 			uint16_t served, import_served;
 		} held;
@@ -42,8 +41,8 @@ struct verdict_delivery {
 	uint64_t lost_ms;		   /* when a reply was last lost */
 	uint64_t hold_until_ms;
 	uint32_t further_flows; /* that were served beside a sample */
-	struct verdict_tags
-		recognized[VERDICT_SNAPSHOTS]; /* by the port, at intervals; oldest first */
+	/* The clients that the port has recognized, at intervals; oldest first. */
+	struct verdict_tags recognized[VERDICT_SNAPSHOTS];
 	uint64_t recognized_ms;
 };
 
