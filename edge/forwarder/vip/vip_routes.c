@@ -77,6 +77,14 @@ static uint32_t wanted_metric(const struct keeper *k, const struct keeper_vip *v
 	return v->is_stale || k->vip->is_edged_silent ? KEEPER_METRIC_STALE : KEEPER_METRIC_VIP;
 }
 
+/* This machine's own clients need their way around the blackhole before it appears. */
+static void prepare_own_route(struct keeper *k, struct keeper_vip *v, uint32_t metric)
+{
+	v->metric = metric;
+	keeper_own_follow(k, v);
+	v->metric = 0;
+}
+
 /* The new route first: the address is never without one in between. */
 static int apply(struct keeper *k, struct keeper_vip *v)
 {
@@ -87,14 +95,17 @@ static int apply(struct keeper *k, struct keeper_vip *v)
 
 	if (metric == v->metric)
 		return 0;
+	if (!v->metric)
+		prepare_own_route(k, v, metric);
 	if (metric)
 		rc = nl_route_add(k->nl, &now);
 	if (rc == 0)
 		rc = del_route(k, v);
+	if (rc >= 0)
+		v->metric = metric;
+	keeper_own_follow(k, v);
 	if (rc < 0)
 		return rc;
-	v->metric = metric;
-	keeper_own_follow(k, v);
 	keeper_log("info",
 		   !metric			   ? "vip_withdrawn"
 		   : metric == KEEPER_METRIC_STALE ? "vip_stale"
