@@ -26,8 +26,9 @@ flows_open() { # GROUP SPACE SERVER
 	coproc HELD { in_group "$1" lab_in "$2" "$OUT/lab/flows" hold "$3" 9002 0 10 2>"$LAB_DIR/held.log"; }
 	exec {HELD_IN}>&"${HELD[1]}" {HELD_OUT}<&"${HELD[0]}"
 }
-connections_live() {
+connections_are() { # OPEN LOST
 	local report
 	echo report >&"$HELD_IN" && read -rt 60 -u "$HELD_OUT" report &&
-		is "$(jq -c '[.by[]|.tcp,.lost]' <<<"$report")" '[10,0]'
+		is "$(jq -c '[.by[]|.tcp,.lost]' <<<"$report")" "[$1,$2]"
 }
+connections_live() { connections_are 10 0; }

@@ -133,8 +133,10 @@ lab_in w ip -6 route add default via fd00:1:2::1
 
 ctl service rm old --force >/dev/null
 ok 'a sender whose service is removed is a problem' soon has_problem outbound_unavailable
+# Once the backend is removed too, an open connection would rightly use the machine's address.
+ok '... and its connections end' connections_are 0 10
 ctl backend rm old "${OWN[0]}:7" --force >/dev/null
-ok '... until the backend is removed' soon eval '! has_problem outbound_unavailable'
+ok 'the problem ends when the backend is removed' soon eval '! has_problem outbound_unavailable'
 
 unit $PEER many "${SERVER[0]}" 1100
 ok 'running out of ports is a problem' soon has_problem outbound_ports_exhausted
