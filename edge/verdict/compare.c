@@ -73,6 +73,11 @@ void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct 
 		s->peer_share_max = MAX(share, s->peer_share_max);
 }
 
+bool verdict_has_sibling_replied(const struct verdict_port *p)
+{
+	return p->sibling.is_serving || p->sibling.has_served || p->sibling.has_failed;
+}
+
 /* The best sibling may be lucky, and the mean may include siblings with the same fault. */
 static float sibling_share(const struct verdict_port *p)
 {
@@ -302,11 +307,15 @@ float verdict_yielded_share(const struct verdict_port *p, uint64_t now_ms)
 	return (float)p->comparison.yield_pct / 100;
 }
 
-/* Where no backend has ever replied, only the way in which connections end tells a fault from a one-way service. */
+/* Where no backend has ever replied, only the way in which connections end tells a fault from a one-way service.
+ * The same holds if pinned clients cannot reach a candidate, because their failed connections keep them here. */
 static bool fails_every_flow(const struct verdict_port *p)
 {
-	return p->past.failures >= FAILED_FLOWS && p->is_required && !p->sibling.has_served &&
-	       !has_untried_sibling(p);
+	bool is_candidate_unreached = p->is_pinned && !p->sibling.share_count &&
+				      p->history->asked_ms >= p->comparison.began_ms + LEAD_MS;
+
+	return p->past.failures >= FAILED_FLOWS && p->is_required &&
+	       (is_candidate_unreached || (!p->sibling.has_served && !has_untried_sibling(p)));
 }
 
 /* Siblings cannot confirm a loss that they share, so one that is beyond chance needs no confirmation. */

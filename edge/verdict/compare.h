@@ -28,6 +28,8 @@ struct verdict_relation {
 /* Adds a sibling to p->sibling. */
 void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct model_comparison *c,
 			  struct verdict_relation relation);
+/* Has a sibling shown that the service is not a one-way service? */
+bool verdict_has_sibling_replied(const struct verdict_port *p);
 /* Judges the port's history again, and begins a comparison with the siblings if one is due. */
 void verdict_compare(struct verdict_port *p, uint64_t now_ms);
 bool verdict_is_compared(const struct verdict_port *p, uint64_t now_ms);

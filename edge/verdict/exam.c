@@ -372,7 +372,7 @@ static bool may_be_misrouted(const struct verdict_port *p, const struct verdict_
 static struct verdict_finding measure(const struct verdict_port *p, const struct verdict_exam *x,
 				      uint64_t now_ms)
 {
-	bool is_two_way = x->is_answer_due || p->past.answered_ms || p->sibling.is_serving;
+	bool is_two_way = x->is_answer_due || p->past.answered_ms || verdict_has_sibling_replied(p);
 	bool may_batch = !is_two_way && (!p->past.has_read_promptly || p->past.has_read_in_batches);
 	enum fault route = x->route ? x->route : misrouted(p, x, now_ms);
 	struct verdict_finding found;

@@ -188,8 +188,7 @@ void verdict_port_note_queues(struct verdict_port *p, struct model_queues q, uin
 void verdict_port_restart(struct verdict_port *p, uint64_t now_ms)
 {
 	const struct verdict_finding mute = {.fault = FAULT_MUTE, .needs_clients = true};
-	bool is_two_way = p->past.has_served_promptly || p->sibling.has_served ||
-			  p->sibling.has_failed || p->sibling.is_serving;
+	bool is_two_way = p->past.has_served_promptly || verdict_has_sibling_replied(p);
 	/* The only backend keeps its clients, so the next one shows whether the restart has helped. */
 	bool awaits_client = is_two_way && p->restart.ignored >= FUTILE_RUN_FLOWS &&
 			     !p->sibling.count && now_ms < p->history->asked_ms + JUDGED_MS;

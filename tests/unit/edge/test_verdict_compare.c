@@ -81,6 +81,37 @@ static void test_handshakes_of_pinned_junk_do_not_fail_an_idle_backend(void **st
 	assert_int_equal(port.fault, FAULT_MUTE);
 }
 
+static void test_failed_connections_of_pinned_clients_need_no_candidate(void **state)
+{
+	const struct scene hang = {.traits = ACCEPTS | FAILS | ANSWERS_PROBES, .exam = {FOUND}};
+
+	(void)state;
+	for (int is_pinned = 0; is_pinned < 2; is_pinned++) {
+		begin(FRESH);
+		port.is_pinned = is_pinned;
+		verdict_port_admits(&port, &client);
+		port.sibling.count = 1;
+		for (unsigned ms = 0; ms < 6000; ms += STEP_MS)
+			step(&hang, true);
+		assert_int_equal(port.fault, is_pinned ? FAULT_MUTE : FAULT_NONE);
+	}
+}
+
+static void test_a_stalled_heir_of_a_two_way_service_does_not_read_in_batches(void **state)
+{
+	const struct scene stopped = {.traits = UDP, .exam = {ARRIVES, QUEUED}};
+
+	(void)state;
+	for (int is_heir = 0; is_heir < 2; is_heir++) {
+		begin(UDP | FRESH);
+		port.sibling.count = 1;
+		port.sibling.has_fault = port.sibling.has_failed = is_heir;
+		for (unsigned ms = 0; ms < 6000; ms += STEP_MS)
+			step(&stopped, true);
+		assert_int_equal(port.fault, is_heir ? FAULT_STALLED : FAULT_NONE);
+	}
+}
+
 static void test_one_burst_of_clients_does_not_set_the_expected_rate(void **state)
 {
 	(void)state;
@@ -209,6 +240,8 @@ int main(void)
 		cmocka_unit_test(
 			test_a_brief_past_without_long_polls_does_not_shield_a_silent_heir),
 		cmocka_unit_test(test_handshakes_of_pinned_junk_do_not_fail_an_idle_backend),
+		cmocka_unit_test(test_failed_connections_of_pinned_clients_need_no_candidate),
+		cmocka_unit_test(test_a_stalled_heir_of_a_two_way_service_does_not_read_in_batches),
 		cmocka_unit_test(test_one_burst_of_clients_does_not_set_the_expected_rate),
 		cmocka_unit_test(
 			test_a_comparison_is_not_prolonged_for_flows_that_reach_no_candidate),
