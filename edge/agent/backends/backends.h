@@ -74,6 +74,11 @@ struct own_backend {
 	uint64_t slow_ms;			/* when its slow start began, 0 = it is over */
 	uint64_t refusing_until_ms; /* its service has refused a client for lack of room */
 	uint64_t unanswered_ms;	    /* its first request since the last reply; 0 = none */
+	struct own_repliers {	    /* siblings.c: the siblings that have served flows */
+		uint32_t count;
+		uint16_t ports;	      /* a bit for each port on which any has */
+		uint64_t departed_ms; /* when their number last fell */
+	} repliers;
 	/* backends/history.c; enum model_health_was, MODEL_WAS_SAME = not known yet */
 	struct own_past {
 		uint8_t now, settled, was;
@@ -267,6 +272,10 @@ void agent_proxy_close(struct agent *a); /* edgeproxy keeps its rules */
 /* ---- siblings.c */
 /* Counts the siblings, and tells each port of the backend what they serve. */
 struct verdict_siblings agent_siblings_compare(struct own_backend *o);
+/* Notices that a sibling which has replied is gone. It must be called while that sibling still exists too. */
+void agent_siblings_watch_departures(struct own_backend *o);
+/* The `prompt_ports` that the backend publishes although no sibling has asked. */
+uint16_t agent_siblings_lasting_ports(const struct own_backend *o);
 /* Marks this node's backends that have a doubted sibling. */
 void agent_siblings_find_doubts(struct agent *a);
 /* Fills in what such a sibling needs to know. */

@@ -79,6 +79,7 @@ static struct verdict_facts facts_of(struct own_backend *o, struct model_health 
 			h->fault_port_idx = (uint8_t)i;
 		}
 	}
+	agent_siblings_watch_departures(o);
 	/* Unserved flows may be those of a failed sibling. */
 	if (is_doubted || (is_pending && agent_siblings_have_asked(o))) {
 		service = agent_fact_find(o->agent, NULL, MODEL_KIND_SERVICE, o->model.service);
@@ -89,7 +90,9 @@ static struct verdict_facts facts_of(struct own_backend *o, struct model_health 
 	if (agent_siblings_have_asked(o) || (f.port && f.siblings.count))
 		agent_siblings_inform(o, &h->comparison);
 	else
-		h->comparison = (struct model_comparison){.is_doubted = h->comparison.is_doubted};
+		h->comparison =
+			(struct model_comparison){.is_doubted = h->comparison.is_doubted,
+						  .prompt_ports = agent_siblings_lasting_ports(o)};
 	return f;
 }
 

@@ -179,10 +179,13 @@ void agent_backends_close(struct agent *a)
 
 static bool may_rest(const struct own_backend *o)
 {
+	const struct model_comparison lasting = {.prompt_ports = agent_siblings_lasting_ports(o)};
+
 	return o->has_way && !o->slow_ms && !o->model.proxy[0] && !o->model.is_outbound &&
 	       !(o->is_unwritten && o->agent->backends->mapw) &&
-	       !model_comparison_key_count(&o->health.comparison) && !agent_ports_are_suspect(o) &&
-	       !agent_own_is_host_container(o) && !o->model.intake.max_conns;
+	       model_comparison_equal(&o->health.comparison, &lasting) &&
+	       !agent_ports_are_suspect(o) && !agent_own_is_host_container(o) &&
+	       !o->model.intake.max_conns;
 }
 
 /* Parts of a health record expire without an event. */

@@ -3,6 +3,9 @@
  *
  * A backend whose requests go unanswered says so in its health record. For that time only, its siblings publish what share of each port's flows they serve,
  * and one of their clients. A backend with a fault does that unasked, for the siblings that take over.
+ *
+ * A backend that is removed, or whose node dies, cannot tell its heir anything. The heir's pinned clients do not reach another candidate
+ * either. Backends with such clients therefore always publish which of their ports reply, and the others remember it.
  */
 #include <sodium.h>
 #include <string.h>
@@ -10,8 +13,9 @@
 #include "edge/agent/backends/ports.h"
 #include "edge/route/yield.h"
 
-#define DOUBTS_MAX 256	  /* doubted backends of the mesh that get an answer */
-#define COMPARED_MS 3000u /* the answer outlasts the doubt, which is looked for once a second */
+#define DOUBTS_MAX 256	     /* doubted backends of the mesh that get an answer */
+#define COMPARED_MS 3000u    /* the answer outlasts the doubt, which is looked for once a second */
+#define DEPARTED_SHARE 0.75f /* stands for the share of a sibling that has not published one */
 
 static bool is_sibling(const struct own_backend *o, const struct route_backend *b)
 {
@@ -45,6 +49,52 @@ static void hear_drained(struct own_backend *o, uint64_t shares)
 	for (size_t i = 0; i < o->port_count && !o->port[i].record.is_pinned; i++)
 		verdict_hear_sibling(&o->port[i].record, i, &c,
 				     (struct verdict_relation){.is_unused = true});
+}
+
+static bool lacks_past(const struct verdict_port *p)
+{
+	return p->is_pinned && !p->past.replied_ms;
+}
+
+void agent_siblings_watch_departures(struct own_backend *o)
+{
+	const struct world *w = o->agent->world;
+	struct own_repliers *r = &o->repliers;
+	const struct route_backend *b;
+	struct route_walk walk;
+	bool is_needed = false;
+	uint32_t count = 0;
+
+	for (size_t i = 0; i < o->port_count; i++)
+		is_needed |= lacks_past(&o->port[i].record);
+	if (!is_needed || !w || !w->routes)
+		return;
+	route_walk_begin(&walk, w->routes, &w->view, o->model.service);
+	while ((b = route_walk_next(&walk))) {
+		uint16_t ports = w->health[b - w->view.backend].comparison.prompt_ports;
+
+		if (ports && is_sibling(o, b) && route_node_is_up(&w->view.node[b->node_idx])) {
+			r->ports |= ports;
+			count++;
+		}
+	}
+	if (count < r->count)
+		r->departed_ms = agent_now_ms(o->agent);
+	r->count = count;
+}
+
+static void hear_departed(struct own_backend *o)
+{
+	const struct own_repliers *r = &o->repliers;
+
+	if (!r->departed_ms || agent_now_ms(o->agent) >= r->departed_ms + VERDICT_HEIR_MS)
+		return;
+	for (size_t i = 0; i < o->port_count; i++) {
+		struct verdict_port *p = &o->port[i].record;
+
+		if (lacks_past(p) && (r->ports >> i & 1) && !p->sibling.legacy)
+			p->sibling.legacy = DEPARTED_SHARE;
+	}
 }
 
 struct verdict_siblings agent_siblings_compare(struct own_backend *o)
@@ -97,6 +147,7 @@ struct verdict_siblings agent_siblings_compare(struct own_backend *o)
 	}
 	for (size_t i = 0; i < o->port_count; i++)
 		o->port[i].record.sibling.client = client;
+	hear_departed(o);
 	return s;
 }
 
@@ -126,6 +177,18 @@ void agent_siblings_find_doubts(struct agent *a)
 bool agent_siblings_have_asked(const struct own_backend *o)
 {
 	return o->compared_ms && agent_now_ms(o->agent) - o->compared_ms <= COMPARED_MS;
+}
+
+uint16_t agent_siblings_lasting_ports(const struct own_backend *o)
+{
+	uint16_t ports = 0;
+
+	for (size_t i = 0; i < o->port_count; i++) {
+		const struct verdict_port *p = &o->port[i].record;
+
+		ports |= (uint16_t)((p->is_pinned && p->past.has_served_promptly) << i);
+	}
+	return ports;
 }
 
 void agent_siblings_inform(const struct own_backend *o, struct model_comparison *c)

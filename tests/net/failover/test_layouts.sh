@@ -4,7 +4,7 @@
 # Each case has its own service, and all run at once.
 . tests/net/net.sh
 VIP=198.51.100.1
-declare -A PORT=([exits]=81 [hangs]=82 [standby]=83 [full]=84 [limited]=85 [greeter]=86 [late]=87 [capped]=88 [heavy]=89)
+declare -A PORT=([exits]=81 [hangs]=82 [standby]=83 [full]=84 [limited]=85 [greeter]=86 [late]=87 [capped]=88 [heavy]=89 [orphaned]=90)
 lab_up
 lab_region fra
 lab_region nyc
@@ -25,7 +25,7 @@ backend() { # SERVICE NODE PORT OPTION...
 	soon listens "$2" "$3" && soon lab_ctl "$2" backend add "$1" "$(lab_addr4 "$2"):$3" "${@:4}" || exit 1
 }
 for name in "${!PORT[@]}"; do lab_ctl fra-1 service add "$name" --vip $VIP --port "tcp/${PORT[$name]}" >/dev/null; done
-nginx_on nyc-1 8000 'listen 8001; return 200 spare;'
+nginx_on nyc-1 8000 'listen 8001; listen 8002; return 200 spare;'
 nginx_on fra-1 8010 'listen 8011; listen 8012; listen 8013; listen 8014; listen 8015; return 200 spare;'
 nginx_on fra-1 8020 'listen 8021; return 200 victim;'
 nginx_on fra-1 8030 'listen 8031; return 200 victim;'
@@ -64,7 +64,13 @@ backend capped fra-1 8014 --standby
 lab_app 8080 fra-1 socat -u TCP4-LISTEN:8080,fork,reuseaddr OPEN:/dev/null
 backend heavy fra-1 8080 --weight 1000
 backend heavy fra-1 8015 --weight 1
-soon passing fra-1 20
+lab_ctl fra-1 service set orphaned hash=source >/dev/null
+nginx_on fra-1 8090 'return 200 victim;'
+lab_app 8091 fra-1 socat -u TCP4-LISTEN:8091,fork,reuseaddr OPEN:/dev/null
+backend orphaned fra-1 8090
+backend orphaned fra-1 8091 --standby
+backend orphaned nyc-1 8002 --standby
+soon passing fra-1 23
 
 # Eight clients a second for each port, for three minutes at most. Each prints the port and the last word of the answer.
 lab_app clients c python3 -uc '
@@ -89,13 +95,15 @@ async def main():
             await asyncio.sleep(1 / 8)
 asyncio.run(main())' $VIP "${PORT[greeter]}" "${PORT[@]}"
 answers() { sed -n "s/^${PORT[$1]} //p" "$LAB_DIR/app-clients.log"; } # SERVICE
-victim_has_served() { [ "$(answers "$1" | grep -c victim)" -ge 10 ]; } # SERVICE
+victim_has_served() { [ "$(answers "$1" | grep -c victim)" -ge "${2:-10}" ]; } # SERVICE [COUNT]
 spare_serves() { is "$(answers "$1" | tail -n 24 | uniq -c | xargs)" '24 spare'; } # SERVICE
 reports() { like "$(lab_ctl fra-1 --json status | jq -r '.problems[]')" "*backend fra-1/$1/*"; } # SERVICE
 
 for name in "${!PORT[@]}"; do
 	[ "$name" = heavy ] || ok "control: the first server of $name answers" soon victim_has_served "$name"
 done
+soon victim_has_served orphaned 32 || exit 1 # its siblings have heard by then that it replies
+lab_ctl fra-1 backend rm orphaned "$(lab_addr4 fra-1):8090" >/dev/null
 lab_app_kill 8020
 lab_app_kill 8030 STOP
 touch "$LAB_DIR/slow"
@@ -115,6 +123,7 @@ ok 'a server stops greeting: its sibling serves' soon spare_serves greeter
 ok 'a primary replies after its clients have left: its standby serves' soon spare_serves late
 ok 'a primary hangs with all its places taken: its standby serves' soon spare_serves capped
 ok 'a server has never replied: its sibling with a thousandth of the weight serves' soon spare_serves heavy
+ok "a primary is removed, and its standby ignores a pinned client: the next one serves" soon spare_serves orphaned
 for name in "${!PORT[@]}"; do ok "status reports the fault of $name" soon reports "$name"; done
 logs_trial() { like "$(lab_ctl fra-1 events --count 1000)" '*on trial after a fault: the application*'; }
 ok 'the events name a trial' soon logs_trial
