@@ -52,7 +52,8 @@ static bool serves_again(const struct verdict_port *p, uint64_t now_ms)
 {
 	const struct verdict_share *s = &p->share;
 
-	if (p->proof.share)
+	/* Small replies arrive although the large ones are still lost. */
+	if (p->proof.share || p->fault == FAULT_UNDELIVERED)
 		return s->is_restored;
 	if (p->sibling.is_serving && p->sibling.share_count && !p->proof.is_weak)
 		return s->served >= 2 && !s->shortfall;

@@ -244,6 +244,16 @@ static void test_neither_long_polls_nor_a_late_body_end_the_fault(void **state)
 	assert_int_equal(play(20000, lost, polls), 20000 / TICK_MS);
 }
 
+static void test_a_few_small_replies_do_not_end_the_fault(void **state)
+{
+	const struct stream lost = {LOSES_BODY, 250, USUAL}, small = {ARRIVES, 1000, USUAL};
+
+	(void)state;
+	begin(250);
+	play_clients(12000, LOSES_BODY, 250);
+	assert_int_equal(play(20000, lost, small), 20000 / TICK_MS);
+}
+
 static void test_old_connections_do_not_take_the_samples_of_requests(void **state)
 {
 	struct verdict_samples old = {.requested = {address(USUAL), 0, 80}, .look = look};
@@ -276,6 +286,7 @@ int main(void)
 		cmocka_unit_test(test_such_strangers_do_not_raise_the_past_of_a_port),
 		cmocka_unit_test(test_one_lost_reply_names_a_silence_but_not_a_later_one),
 		cmocka_unit_test(test_neither_long_polls_nor_a_late_body_end_the_fault),
+		cmocka_unit_test(test_a_few_small_replies_do_not_end_the_fault),
 		cmocka_unit_test(test_old_connections_do_not_take_the_samples_of_requests),
 		cmocka_unit_test(test_a_healthy_port_costs_eight_looks_a_second_at_most),
 	};
