@@ -4,12 +4,9 @@
 # measures them. BACKENDS (20000, at most 48000) is the size of each mesh, and EVENTS (200) the number of backends that are added one by one.
 # shellcheck source=tests/bench/lab.sh
 . tests/bench/lab.sh
-# shellcheck source=tests/net/release.sh
-. tests/net/release.sh
 
-# The tests' build of the release is not optimised, so this one has its own folder.
-LAB_OLD='old-1 old-2 old-3' LAB_OLD_OUT=$PWD/build/release-${RELEASE:=${RELEASES[-1]}}/build/bench
-release_make OUT=build/bench PRECOMPILED= CFLAGS="${CFLAGS:--O2 -g}" build/bench/edge{d,fwd,mon,ctl} >&2 || exit 1
+LAB_OLD='old-1 old-2 old-3'
+build_release || exit 1
 
 LAB_TRANSPORT=fabric LAB_VIP4=198.18.0.0/16
 LAB_SIZES=$'services = 2048\nbackends = 131072\nrows = 16000000\n'

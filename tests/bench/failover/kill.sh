@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # kill -9 of one of two backends under RATE questions a second (1,000): time without answers, questions lost. Checks of a minute,
 # so that only passive signals can be what ends it. In a mesh of 2 nodes and of 12 in three regions (NODES=2: one of them).
+# With RELEASE=COMMIT, a mesh of that release follows each mesh of this tree.
 . tests/bench/failover/common.sh
 VIP=198.51.100.53
 
@@ -40,18 +41,25 @@ one_kill() { # KIND PORT: prints LOST LAST_MS GAP_MS EARLY
 	lab_wait 'the backend is back' 20 is_health fra-1 "fra-2/$1/$(lab_addr4 fra-2):$2" passing
 }
 
-for count in ${NODES:-2 12}; do
-	mesh "$count" || { note "kill: $count nodes: the mesh does not come up"; lab_logs; exit 1; }
+measure() { # COUNT [LABEL]
+	local count=$1 nodes="$1 nodes${2:-}" kind e lost last gap early
+	mesh "$count" || { note "kill: $nodes: the mesh does not come up"; lab_logs; exit 1; }
 	for kind in udp tcp; do
 		for ((e = 0; e < EVENTS; e++)); do
 			one_kill $kind $([ $kind = udp ] && echo 7001 || echo 7002) >"$LAB_DIR/one" || exit 1
 			read -r lost last gap early <"$LAB_DIR/one"
-			note "kill $kind, $count nodes: $lost lost, the last one $last ms after the kill, longest gap $gap ms$([ "$early" = 0 ] || echo ", $early lost before")"
+			note "kill $kind, $nodes: $lost lost, the last one $last ms after the kill, longest gap $gap ms$([ "$early" = 0 ] || echo ", $early lost before")"
 			took "$kind-last" "$last" && took "$kind-lost" "$lost" && took "$kind-gap" "$gap"
 		done
-		result kill "${kind^^} backend, $count nodes: no answer until" ms $kind-last 'p99<=100'
-		result kill "${kind^^} backend, $count nodes: questions lost" of-1000 $kind-lost
-		result kill "${kind^^} backend, $count nodes: longest time without any answer" ms $kind-gap
+		result kill "${kind^^} backend, $nodes: no answer until" ms $kind-last 'p99<=100'
+		result kill "${kind^^} backend, $nodes: questions lost" of-1000 $kind-lost
+		result kill "${kind^^} backend, $nodes: longest time without any answer" ms $kind-gap
 	done
 	lab_down
+}
+
+[ -z "${RELEASE:-}" ] || build_release || exit 1
+for count in ${NODES:-2 12}; do
+	measure "$count"
+	[ -z "${RELEASE:-}" ] || LAB_OLD=$(echo {fra,nyc,sin}-{1..99}) measure "$count" " of $RELEASE"
 done
