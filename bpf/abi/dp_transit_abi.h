@@ -71,7 +71,8 @@ struct dp_transit {
 	/* A SYN-ACK went to a known client; any client responded to one. */
 	struct dp_lanes handshake[DP_MASKS];
 	__u16 edge_idx[DP_OWN_LANES]; /* of the last such SYN-ACK */
-	__u32 offered[DP_OWN_LANES];  /* the hash of the first such client since a handshake */
+	/* The hash of the first such client since a handshake. Until there is one, the hash of that handshake's client. */
+	__u32 offered[DP_OWN_LANES];
 	__u32 last_routed
 		[DP_OWN_LANES]; /* one client of `routed`, which other services cannot evict */
 	struct dp_return_marks return_marks[DP_MASKS];

@@ -45,8 +45,9 @@ static __always_inline void dp_transit_heard(__u32 node_idx, __u32 key, __u32 by
 	dp_mark_heard(node_idx);
 }
 
-/* A known client's hash is never 0. */
-#define DP_KNOWN_HASH(client) (dp_addr_hash(client) | 1)
+/* Every known client's hash has this bit, so it is never 0. dp_transit.offered has the bit only while its lane waits. */
+#define DP_AWAITED 1U
+#define DP_KNOWN_HASH(client) (dp_addr_hash(client) | DP_AWAITED)
 #define DP_KNOWN_AT(hash) ((hash) >> (32 - DP_TRANSIT_CLIENT_BITS))
 
 static __always_inline void dp_transit_learn(__u32 *table, __u32 hash)
@@ -125,13 +126,15 @@ __noinline int dp_transit_offered(struct dp_work *w, __u32 svc_idx, __u32 edge_i
 	    dp_may_drop_all_acks(svc->source_pps))
 		return 0;
 	const __u32 hash = DP_KNOWN_HASH(is_reply ? w->pkt.dst : w->pkt.src);
-	/* Clients of other services may evict the client for which the lane waits. While it waits, any repeated SYN counts. */
+	const __u32 own = t->offered[lane];
+
+	/* Clients of other services may evict the lane's own client. While the lane waits, any repeated SYN counts. */
 	if (t->proved[DP_KNOWN_AT(hash)] != hash &&
-	    (is_reply ? t->offered[lane] != hash : !t->offered[lane]))
+	    (is_reply ? (own | DP_AWAITED) != hash : !(own & DP_AWAITED)))
 		return 0;
 	if (t->edge_idx[lane] != edge_idx)
 		t->edge_idx[lane] = (__u16)edge_idx;
-	if (!t->offered[lane])
+	if (!(own & DP_AWAITED))
 		t->offered[lane] = hash;
 	dp_lanes_mark(&t->handshake[DP_MASK_OF(lane)].tried, DP_BIT_OF(lane));
 	return 0;
@@ -147,12 +150,14 @@ static __always_inline void dp_transit_responded(const struct dp_work *w, __u32 
 	if (!t)
 		return;
 	/* A client that fails while another one succeeds is unknown until its own next handshake. */
-	if (is_proof && t->offered[lane]) {
-		t->proved[DP_KNOWN_AT(t->offered[lane])] = 0;
-		t->offered[lane] = 0;
+	if (is_proof) {
+		const __u32 hash = DP_KNOWN_HASH(w->pkt.src), own = t->offered[lane];
+
+		if (own & DP_AWAITED)
+			t->proved[DP_KNOWN_AT(own)] = 0;
+		t->offered[lane] = hash & ~DP_AWAITED;
+		dp_transit_learn(t->proved, hash);
 	}
-	if (is_proof)
-		dp_transit_learn(t->proved, DP_KNOWN_HASH(w->pkt.src));
 	dp_lanes_mark(&t->handshake[DP_MASK_OF(lane)].passed, DP_BIT_OF(lane));
 }
 

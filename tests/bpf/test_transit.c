@@ -165,11 +165,11 @@ static void test_handshake_when_its_client_is_evicted_then_the_lane_still_waits(
 	assert_int_equal(t->handshake[DP_MASK_OF(LANE)].tried, 0);
 	client_sends(b, 42000, ACK);
 	for (uint16_t port = 42001; port < 42004; port++) {
+		memset(t->proved, 0xff, sizeof(t->proved)); /* clients of other services */
 		t->handshake[DP_MASK_OF(LANE)].tried = 0;
 		client_sends(b, port, SYN);
 		way_of_reply(b, port, SYN | ACK);
 		assert_int_equal(t->handshake[DP_MASK_OF(LANE)].tried, DP_BIT_OF(LANE));
-		memset(t->proved, 0xff, sizeof(t->proved)); /* clients of other services */
 	}
 }
 
