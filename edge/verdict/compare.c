@@ -239,6 +239,13 @@ static bool do_siblings_get_junk(const struct verdict_port *p)
 	return p->sibling.share_count && p->sibling.share_max < SIBLING_SHARE_MIN;
 }
 
+/* A peer that serves the same flows promptly shows that they are neither junk nor long polls.
+ * Any sibling, also a standby, shows that their clients acknowledge replies. */
+static float confirming_share(const struct verdict_port *p)
+{
+	return p->fault == FAULT_UNDELIVERED ? p->sibling.share_max : p->sibling.peer_share_max;
+}
+
 void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 {
 	struct verdict_comparison *c = &p->comparison;
@@ -253,8 +260,7 @@ void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 		c->alike_ms = now_ms;
 		c->alike_count = p->sibling.count;
 	}
-	/* A peer that serves the same flows promptly shows that they are neither junk nor long polls. */
-	if (p->sibling.peer_share_max >= LEGACY_TYPICAL * p->proof.expected) {
+	if (confirming_share(p) >= LEGACY_TYPICAL * p->proof.expected) {
 		p->proof.is_tentative = false;
 		p->proof.waiting = 0;
 	}

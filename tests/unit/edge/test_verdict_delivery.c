@@ -254,6 +254,21 @@ static void test_a_few_small_replies_do_not_end_the_fault(void **state)
 	assert_int_equal(play(20000, lost, small), 20000 / TICK_MS);
 }
 
+static void test_a_standby_that_delivers_its_replies_confirms_the_fault(void **state)
+{
+	(void)state;
+	begin(250);
+	play_clients(8000, LOSES_BODY, 250);
+	w.port.proof.is_tentative = true;
+	w.port.sibling = (struct verdict_sibling){.is_serving = true,
+						  .has_standby = true,
+						  .count = 1,
+						  .share_count = 1,
+						  .share_sum = 0.9f,
+						  .share_max = 0.9f};
+	assert_int_equal(play_clients(60000, LOSES_BODY, 250), 60000 / TICK_MS);
+}
+
 static void test_old_connections_do_not_take_the_samples_of_requests(void **state)
 {
 	struct verdict_samples old = {.requested = {address(USUAL), 0, 80}, .look = look};
@@ -287,6 +302,7 @@ int main(void)
 		cmocka_unit_test(test_one_lost_reply_names_a_silence_but_not_a_later_one),
 		cmocka_unit_test(test_neither_long_polls_nor_a_late_body_end_the_fault),
 		cmocka_unit_test(test_a_few_small_replies_do_not_end_the_fault),
+		cmocka_unit_test(test_a_standby_that_delivers_its_replies_confirms_the_fault),
 		cmocka_unit_test(test_old_connections_do_not_take_the_samples_of_requests),
 		cmocka_unit_test(test_a_healthy_port_costs_eight_looks_a_second_at_most),
 	};
