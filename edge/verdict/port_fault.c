@@ -60,10 +60,19 @@ static bool serves_again(const struct verdict_port *p, uint64_t now_ms)
 	return s->served > (may_be_partial(p, now_ms) ? 1.0f : 0.0f);
 }
 
+/* The only backends that have replied are gone, and no connection has failed. */
+static bool has_become_one_way(const struct verdict_port *p, uint64_t now_ms)
+{
+	return p->is_pinned && p->fault == FAULT_MUTE && !p->past.replied_ms && !p->past.failures &&
+	       !verdict_has_sibling_replied(p) && now_ms > p->fault_ms + TENTATIVE_MS;
+}
+
 /* Is the lower share the usual one now? The port's past would then only cause the same fault again. */
 static bool is_past_outdated(const struct verdict_port *p, uint64_t now_ms)
 {
 	if (p->proof.waiting && 2 * p->proof.late >= p->proof.waiting)
+		return true;
+	if (p->proof.at_ms && has_become_one_way(p, now_ms))
 		return true;
 	return p->proof.share && now_ms > p->proof.at_ms + ACCEPTED_MS &&
 	       !verdict_has_alternative(p, now_ms);

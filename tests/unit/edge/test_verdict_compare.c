@@ -112,6 +112,28 @@ static void test_a_stalled_heir_of_a_two_way_service_does_not_read_in_batches(vo
 	}
 }
 
+static void test_a_service_may_become_one_way_when_its_replying_backend_goes(void **state)
+{
+	const struct scene collector = {.traits = UDP, .exam = {ARRIVES}};
+
+	(void)state;
+	for (int has_replier = 0; has_replier < 2; has_replier++) {
+		begin(UDP | FRESH);
+		port.is_pinned = true;
+		port.sibling.count = 1;
+		port.sibling.legacy = 0.75f;
+		verdict_port_admits(&port, &client);
+		for (unsigned ms = 0; ms < 8000; ms += STEP_MS)
+			step(&collector, true);
+		assert_int_equal(port.fault, FAULT_MUTE);
+		port.sibling.legacy = 0;
+		port.sibling.has_served = has_replier;
+		for (unsigned ms = 0; ms < 60000; ms += STEP_MS)
+			step(&collector, true);
+		assert_int_equal(port.fault, has_replier ? FAULT_MUTE : FAULT_NONE);
+	}
+}
+
 static void test_one_burst_of_clients_does_not_set_the_expected_rate(void **state)
 {
 	(void)state;
@@ -242,6 +264,7 @@ int main(void)
 		cmocka_unit_test(test_handshakes_of_pinned_junk_do_not_fail_an_idle_backend),
 		cmocka_unit_test(test_failed_connections_of_pinned_clients_need_no_candidate),
 		cmocka_unit_test(test_a_stalled_heir_of_a_two_way_service_does_not_read_in_batches),
+		cmocka_unit_test(test_a_service_may_become_one_way_when_its_replying_backend_goes),
 		cmocka_unit_test(test_one_burst_of_clients_does_not_set_the_expected_rate),
 		cmocka_unit_test(
 			test_a_comparison_is_not_prolonged_for_flows_that_reach_no_candidate),
