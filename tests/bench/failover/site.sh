@@ -24,6 +24,7 @@ for fault in ${FAULTS:-${SITE_FAULTS[*]}}; do
 		took abroad "$abroad"
 		note "site: $fault at $node: no answer until $last s, $abroad from abroad"
 		lab_wait 'all well again' 60 site_is_well || { lab_logs; exit 1; }
+		[ "$fault" != tunnel ] || sleep 12 # traffic returns to a tunnel after BYPASS_STABLE_MS
 	done
 	result site "two nodes a site, $fault: no answer until" s "$fault" 'worst<=1'
 done
