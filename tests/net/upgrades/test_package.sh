@@ -55,6 +55,7 @@ json_has() { # MACHINE VERSIONS: of fra-1, fra-2 and the machine's edgefwd
 ok 'the package of this tree builds' build_packages
 [ $tap_bad -eq 0 ] || tap_end
 OLD=$(dpkg-deb -f "$LAB_DIR/old.deb" Version) NEW=$(dpkg-deb -f "$LAB_DIR/new.deb" Version)
+ROWS=$(printf '%s\n' "$OLD 1 fra-2" "$NEW 1 fra-1" | LC_ALL=C sort | paste -sd '?') # status sorts versions as text
 for m in fra-1 fra-2; do
 	boot $m fra
 	prepare $m || lab_die "$m: cannot get a file system of its own"
@@ -82,9 +83,9 @@ ok 'the release relays a service' on fra-2 sh -ec "edgectl service add relayed -
 
 ok "dpkg upgrades fra-1 to $NEW" installs fra-1 new.deb "$NEW"
 for daemon in edgefwd edged; do ok "... and $daemon restarts" restart fra-1 $daemon; done
-ok 'status on fra-1 lists the nodes of both versions' lab_wait 'both versions' 60 shows fra-1 "$OLD 1 fra-2?$NEW 1 fra-1"
+ok 'status on fra-1 lists the nodes of both versions' lab_wait 'both versions' 60 shows fra-1 "$ROWS"
 ok '... also as JSON' lab_wait 'both versions' 60 json_has fra-1 "$NEW $OLD $NEW"
-ok 'status of the old release shows both versions too' lab_wait 'both versions' 60 shows fra-2 "$OLD 1 fra-2?$NEW 1 fra-1"
+ok 'status of the old release shows both versions too' lab_wait 'both versions' 60 shows fra-2 "$ROWS"
 ok 'the mixed mesh answers and has no problem' lab_wait 'the service' 60 serves
 
 ok "dpkg upgrades fra-2 to $NEW" installs fra-2 new.deb "$NEW"
