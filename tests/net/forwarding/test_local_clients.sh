@@ -35,7 +35,8 @@ for s in 1 2 3; do
 	lab_web "${WHERE[s]}" "${WHERE[s]}" 8080 "${AT4[s]}" "[${AT6[s]}]"
 	lab_echo "${WHERE[s]}" "${WHERE[s]}" 5300
 done
-for n in fra-1 fra-2 fra-3; do lab_app rules-$n $n ip monitor rule; done
+# ip lists all namespaces at its start, and warns of one that another lab is just creating or deleting.
+for n in fra-1 fra-2 fra-3; do lab_app rules-$n $n unshare -m sh -c 'mount -t tmpfs none /run/netns && exec ip monitor rule'; done
 lab_start_all
 
 service() { # N
