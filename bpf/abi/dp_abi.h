@@ -690,7 +690,7 @@ DP_ASSERT_SIZE(struct dp_copy, 60);
 /* ---- dp_pulse and dp_signal: see dp_outcome_abi.h. */
 DP_ASSERT_SIZE(struct dp_sample, 24);
 DP_ASSERT_SIZE(struct dp_outcomes, 96);
-DP_ASSERT_SIZE(struct dp_pulse, 1408);
+DP_ASSERT_SIZE(struct dp_pulse, 1536);
 DP_ASSERT_SIZE(struct dp_cpu_pulse, 128 + sizeof(struct dp_pulse));
 DP_ASSERT_SIZE(struct dp_signal, 40);
 

@@ -69,22 +69,42 @@ struct dp_connection {
 	__u8 client[16];
 	__be16 cport_be, bport_be;
 };
+enum dp_way { DP_WAY_REQUEST, DP_WAY_REPLY, DP_WAYS };
+#define DP_LARGE_BYTES 1000u /* of data in one TCP segment */
+/* A large segment that awaits its acknowledgement (bpf/worker/dp_receipt.h). */
+struct dp_receipt {
+	__u32 end; /* its sequence number plus its bytes */
+	__u32 start_us;
+	__u16 tag; /* of its connection and direction, 0 = free */
+	__u16 bytes;
+};
+#define DP_RECEIPTS 8u
+/* Such segments that were acknowledged. */
+struct dp_passed {
+	__u16 count;
+	__u16 bytes; /* of the latest */
+};
+
 /* The latest connections of one range, to within a tick. */
 #define DP_REPLIED_SAMPLES 3u
 struct dp_latest {
 	struct dp_connection replied[DP_REPLIED_SAMPLES]; /* promptly, for the first time */
 	struct dp_connection requested;			  /* the client has sent data */
-	__u32 next;					  /* in `replied` */
+	__u16 requested_bytes;				  /* in one segment */
+	__u16 next;					  /* in `replied` */
+	struct dp_passed passed[DP_WAYS];
 };
 #define DP_FOLLOWED_RANGES 4u /* further ranges share their samples with these */
 
 /* What the socket of one connection has shown (bpf/worker/dp_look.h). */
 struct dp_look {
-	__u16 count;	   /* of looks that have found a socket */
-	__u16 attempts;	   /* to send a segment with data, including failed and repeated ones */
-	__u16 acked;	   /* bytes; at most 65,535 */
-	__u8 is_sending;   /* some data may not have reached the client yet */
-	__u8 has_received; /* the first byte of a request */
+	__u16 count;	     /* of looks that have found a socket */
+	__u16 attempts;	     /* to send a segment with data, including failed and repeated ones */
+	__u16 acked;	     /* bytes; at most 65,535 */
+	__u16 received;	     /* likewise */
+	__u16 in_flight;     /* likewise; it lacks a segment that a firewall has dropped */
+	__u16 undelivered;   /* segments that may not have reached the client yet */
+	__u16 segment_bytes; /* of a full segment */
 };
 
 /* Times one flow, from its request to the application's first data. */
@@ -152,7 +172,9 @@ struct dp_pulse {
 	/* No CPU has a share of the remaining members. */
 	struct dp_latest latest[DP_FOLLOWED_RANGES];
 	struct dp_look look;
-	__u32 pad[10];
+	__u16 receipt_stamp[DP_RECEIPTS]; /* the tick of the latest offer */
+	__u16 pad[9];
+	struct dp_receipt receipt[DP_RECEIPTS];
 };
 
 /* dp_cpu_pulse (ARRAY, mmapable): one CPU's share of a backend's outcomes, signs, requests and tallies. Readers add the shares to

@@ -19,6 +19,7 @@
 #include "bpf/worker/dp_relay.h"
 #include "bpf/worker/dp_search.h"
 #include "bpf/worker/dp_outcome.h"
+#include "bpf/worker/dp_receipt.h"
 #include "bpf/worker/dp_tag.h"
 
 static __always_inline __u32 dp_deliver_reason(const struct dp_work *w, __u32 of_worker)
@@ -148,8 +149,11 @@ __noinline enum dp_end dp_deliver(struct __sk_buff *skb, struct dp_work *w)
 		return DP_OUT(DP_R_FLOW_PORT_CLASH, TC_ACT_SHOT);
 	if (dp_deliver_rewrite(skb, w, host, l->addr))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	if (w->pkt.frag != DP_FRAG_LATER)
-		dp_outcome_request(&w->pkt, w->hop.slot, w->hop.cport_be, w->hop.bport_be);
+	if (w->pkt.frag != DP_FRAG_LATER) {
+		dp_outcome_request(skb, &w->pkt, w->hop.slot, w->hop.cport_be, w->hop.bport_be);
+		dp_receipt_follow(skb, &w->pkt, w->hop.slot, w->hop.cport_be, w->hop.bport_be,
+				  DP_WAY_REQUEST);
+	}
 	if (w->path.is_mesh)
 		dp_stat_add_mesh(l->svc_idx, l->backend_idx, w->path.packets,
 				 skb->len - w->path.l2);

@@ -12,10 +12,11 @@
 #define DP_FEW_BYTES(count) ((count) < 0xffff ? (count) : 0xffff)
 
 /* A segment that a firewall has dropped counts as sent, but is not in flight. `delivered` includes the SYN-ACK. */
-static __always_inline int dp_has_undelivered_data(const struct bpf_tcp_sock *tcp)
+static __always_inline __u32 dp_undelivered_segments(const struct bpf_tcp_sock *tcp)
 {
-	return tcp->snd_nxt - tcp->snd_una > 1 ||
-	       (__s32)(tcp->data_segs_out - tcp->total_retrans - tcp->delivered) >= 0;
+	__s32 count = (__s32)(tcp->data_segs_out - tcp->total_retrans - tcp->delivered + 1);
+
+	return count > 0 ? DP_FEW_BYTES(count) : tcp->snd_nxt - tcp->snd_una > 1;
 }
 
 /* dp_work.pkt has the addresses and ports of a client's packet to that backend. The result goes to dp_pulse.look. */
@@ -40,8 +41,10 @@ __noinline int dp_look_at(struct __sk_buff *skb, __u32 slot)
 	if (tcp) {
 		pulse->look.attempts = (__u16)tcp->data_segs_out;
 		pulse->look.acked = DP_FEW_BYTES(tcp->bytes_acked);
-		pulse->look.has_received = tcp->bytes_received != 0;
-		pulse->look.is_sending = dp_has_undelivered_data(tcp);
+		pulse->look.received = DP_FEW_BYTES(tcp->bytes_received);
+		pulse->look.in_flight = DP_FEW_BYTES(tcp->snd_nxt - tcp->snd_una);
+		pulse->look.segment_bytes = DP_FEW_BYTES(tcp->mss_cache);
+		pulse->look.undelivered = dp_undelivered_segments(tcp);
 		pulse->look.count++;
 	}
 	bpf_sk_release(sk);

@@ -116,11 +116,12 @@ static __always_inline void dp_sample_put(struct dp_sample *s, const __u8 *clien
 	s->at = now;
 }
 
-/* Records the connection of a client's data, or of the application's first prompt reply, which is not rewritten yet. */
+/* Records the connection of a client's data. If request_bytes is 0, it is the application's first prompt reply, not rewritten yet. */
 /* Work: none. */
 __noinline int dp_connection_put(const struct dp_pkt *p, __u32 slot, __u32 cport_be, __u32 bport_be,
-				 __u32 is_reply)
+				 __u32 request_bytes)
 {
+	__u32 is_reply = !request_bytes;
 	__u32 range = dp_range_of(dp_local_get(slot), 1, bport_be), now = (__u32)bpf_jiffies64();
 	struct dp_pulse *pulse = dp_pulse_get(slot);
 	struct dp_connection *c;
@@ -141,6 +142,8 @@ __noinline int dp_connection_put(const struct dp_pkt *p, __u32 slot, __u32 cport
 	c->at = now;
 	if (is_reply)
 		latest->next = next % DP_REPLIED_SAMPLES;
+	else
+		latest->requested_bytes = (__u16)request_bytes;
 	return 0;
 }
 
@@ -148,6 +151,14 @@ static __always_inline int dp_has_data(const struct dp_pkt *p)
 {
 	return p->l4_proto == IPPROTO_UDP ||
 	       (p->l4_proto == IPPROTO_TCP && p->l3_off + p->l3_bytes > p->l4_off + p->l4_bytes);
+}
+
+/* The data in one TCP segment on the wire. */
+static __always_inline __u32 dp_segment_data(const struct __sk_buff *skb, const struct dp_pkt *p)
+{
+	if (skb->gso_size)
+		return skb->gso_size;
+	return dp_has_data(p) ? p->l3_off + p->l3_bytes - p->l4_off - p->l4_bytes : 0;
 }
 
 /* ---- reply times */
@@ -366,7 +377,7 @@ static __always_inline void dp_request_advance(const struct dp_pkt *p, struct dp
 		progress |= DP_PROGRESS_REPLIED | DP_PROGRESS_SERVED;
 		r->proof = DP_REQUEST_DONE;
 		if (!lateness)
-			dp_connection_put(p, r->slot, p->dport_be, p->sport_be, 1);
+			dp_connection_put(p, r->slot, p->dport_be, p->sport_be, 0);
 	} else if (stage == DP_REQUEST_AWAITED && (lateness || (r->state & DP_FLOW_FIN_IN))) {
 		return; /* it may only end a connection that had no request */
 	} else if (stage != DP_REQUEST_ABANDONED &&
@@ -443,8 +454,8 @@ __noinline int dp_outcome_confirmed(struct dp_work *w)
 /* ---- every packet */
 
 /* A client's packet is on its way to that backend. The ports are those that the application sees. */
-static __always_inline void dp_outcome_request(const struct dp_pkt *p, __u32 slot, __be16 cport_be,
-					       __be16 bport_be)
+static __always_inline void dp_outcome_request(const struct __sk_buff *skb, const struct dp_pkt *p,
+					       __u32 slot, __be16 cport_be, __be16 bport_be)
 {
 	__u32 is_syn = p->l4_proto == IPPROTO_TCP && (p->tcp_flags & DP_TCP_SYN);
 	struct dp_pulse *pulse = is_syn || dp_has_data(p) ? dp_pulse_get(slot) : 0;
@@ -460,7 +471,7 @@ static __always_inline void dp_outcome_request(const struct dp_pkt *p, __u32 slo
 		if (!is_syn)
 			asked->bytes = (__u16)p->l3_bytes;
 		if (!is_syn && p->l4_proto == IPPROTO_TCP)
-			dp_connection_put(p, slot, cport_be, bport_be, 0);
+			dp_connection_put(p, slot, cport_be, bport_be, dp_segment_data(skb, p));
 		dp_outcome_sign(slot, p->l4_proto, bport_be,
 				is_syn ? DP_SIGN_OPENED : DP_SIGN_REQUEST);
 	}

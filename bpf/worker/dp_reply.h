@@ -23,6 +23,7 @@
 #include "bpf/worker/dp_outbound.h"
 #include "bpf/worker/dp_own.h"
 #include "bpf/worker/dp_path_probe.h"
+#include "bpf/worker/dp_receipt.h"
 #include "bpf/worker/dp_signal.h"
 
 static __always_inline enum dp_end dp_reply_pass(__u32 hook)
@@ -318,8 +319,11 @@ __noinline enum dp_end dp_reply(struct __sk_buff *skb, __u32 hook)
 		return kind == DP_BACK_DIRECT ? dp_direct_back(skb, w) : dp_reply_pass(hook);
 	if (w->pkt.tcp_flags & DP_TCP_RST)
 		dp_signal_reset(skb, w);
-	if (out == DP_GO && kind == DP_BACK_FLOW)
+	if (out == DP_GO && kind == DP_BACK_FLOW) {
 		dp_outcome_reply(&w->pkt, w->back.slot);
+		dp_receipt_follow(skb, &w->pkt, w->back.slot, w->pkt.dport_be, w->pkt.sport_be,
+				  DP_WAY_REPLY);
+	}
 	return out == DP_GO ? dp_reply_counted(skb, w) : dp_end_of(out);
 }
 

@@ -17,11 +17,11 @@ enum outcome { UNDECIDED, DELIVERED, REPLY_LOST, REQUEST_LOST };
 
 static enum outcome judge(struct verdict_watch *w, const struct dp_look *look, uint64_t now_ms)
 {
-	bool awaits_request = w->is_request && !look->has_received;
+	bool awaits_request = look->received < w->request_bytes;
 
 	if (look->acked >= PASSED_BYTES)
 		return DELIVERED;
-	if (!awaits_request && !look->is_sending) {
+	if (!awaits_request && !look->undelivered) {
 		w->first_ms = 0;
 		return now_ms < w->began_ms + w->patience_ms ? UNDECIDED : DELIVERED;
 	}
@@ -50,13 +50,15 @@ static enum outcome follow(struct verdict_watch *w, const struct verdict_samples
 }
 
 /* NULL: there is no such connection, or no room. */
-static struct verdict_watch *begin_watch(struct verdict_delivery *d,
+static struct verdict_watch *begin_watch(struct verdict_delivery *d, const struct verdict_port *p,
 					 const struct verdict_connection *c, uint64_t now_ms)
 {
 	if (!c->port || d->count == VERDICT_WATCHES)
 		return NULL;
-	d->watch[d->count] = (struct verdict_watch){
-		.connection = *c, .began_ms = now_ms, .next_ms = now_ms + LOOK_MS};
+	d->watch[d->count] = (struct verdict_watch){.connection = *c,
+						    .began_ms = now_ms,
+						    .served_ms = p->history->served_ms,
+						    .next_ms = now_ms + LOOK_MS};
 	return &d->watch[d->count++];
 }
 
@@ -101,7 +103,7 @@ static void hold_replies(struct verdict_delivery *d, const struct verdict_port *
 		t->served = (struct ip_addr){0};
 	t->clients.served = 0;
 	for (uint32_t left = MIN(s->replied_count, served); left; left--) {
-		struct verdict_watch *w = begin_watch(d, &s->replied[left - 1], now_ms);
+		struct verdict_watch *w = begin_watch(d, p, &s->replied[left - 1], now_ms);
 
 		if (!w)
 			break;
@@ -112,20 +114,28 @@ static void hold_replies(struct verdict_delivery *d, const struct verdict_port *
 	}
 }
 
-/* These connections only show why flows go unserved. The first request after a SYN most likely belongs to a new one. */
+static bool is_request_replied(const struct verdict_samples *s)
+{
+	for (uint32_t i = 0; i < s->replied_count; i++)
+		if (!memcmp(&s->replied[i], &s->requested, sizeof(s->requested)))
+			return true;
+	return false;
+}
+
+/* These connections hold no flows. The first request after a SYN most likely belongs to a new one. */
 static void watch_request(struct verdict_delivery *d, const struct verdict_port *p,
 			  const struct verdict_samples *s, uint64_t now_ms)
 {
 	struct verdict_watch *w;
 
-	if (!d->has_opened || !p->share.is_pending || p->fault || d->count >= VERDICT_WATCHES / 2 ||
-	    now_ms < d->requested_ms + s->pause_ms)
+	if (!d->has_opened || is_request_replied(s) || (p->fault && !p->proof.at_ms) ||
+	    d->count >= VERDICT_WATCHES / 2 || now_ms < d->requested_ms + s->pause_ms)
 		return;
-	w = begin_watch(d, &s->requested, now_ms);
+	w = begin_watch(d, p, &s->requested, now_ms);
 	if (w) {
 		d->requested_ms = now_ms;
 		d->has_opened = false;
-		w->is_request = true;
+		w->request_bytes = s->requested_bytes;
 	}
 }
 
@@ -158,7 +168,7 @@ static void take_samples(struct verdict_delivery *d, const struct verdict_port *
 		d->hold_until_ms = MAX(d->hold_until_ms, now_ms + unseen_ms(s));
 	if (now_ms < d->hold_until_ms)
 		hold_replies(d, p, s, t, now_ms);
-	else if (now_ms >= d->replied_ms + s->pause_ms && begin_watch(d, s->replied, now_ms))
+	else if (now_ms >= d->replied_ms + s->pause_ms && begin_watch(d, p, s->replied, now_ms))
 		d->replied_ms = now_ms;
 	d->has_opened |= t->sign[DP_SIGN_OPENED] != 0;
 	watch_request(d, p, s, now_ms);
@@ -175,6 +185,81 @@ static void note_lost_reply(struct verdict_delivery *d, struct verdict_port *p,
 	d->hold_until_ms = now_ms + HOLD_MS;
 }
 
+/* ---- large segments */
+
+static const enum fault narrow_fault[DP_WAYS] = {
+	[DP_WAY_REQUEST] = FAULT_BLOCKED, [DP_WAY_REPLY] = FAULT_UNDELIVERED};
+
+static void note_passed(struct verdict_delivery *d, struct verdict_port *p,
+			const struct verdict_samples *s, uint64_t now_ms)
+{
+	for (enum dp_way way = 0; way < DP_WAYS; way++)
+		if (s->passed_bytes[way] &&
+		    verdict_narrow_pass(&d->narrowing[way], s->passed_bytes[way], now_ms) &&
+		    p->fault == narrow_fault[way] && p->proof.at_ms && !p->proof.share)
+			verdict_port_clear(p);
+}
+
+/* The tunnel explains the latest lost replies, and its new MTU or its bypass ends them. */
+static void blame_tunnel(struct verdict_delivery *d, struct verdict_port *p, uint64_t now_ms)
+{
+	if (p->fault == FAULT_UNDELIVERED && now_ms < p->fault_ms + HOLD_MS)
+		verdict_port_clear(p);
+	else if (!p->fault && p->share.shortfall && d->lost_ms > p->share.since_ms)
+		verdict_history_restart(p->history, p->share.since_ms);
+	if (!p->fault)
+		d->narrowing[DP_WAY_REPLY].run = (struct verdict_run){0};
+}
+
+/* A firewall has dropped the reply before it left, so its size is unknown and the client is not at fault. */
+static bool is_dropped_here(const struct verdict_watch *w, enum dp_way way)
+{
+	return way == DP_WAY_REPLY && w->first.in_flight <= 1;
+}
+
+/* Estimates the largest segment in flight. One write fills every segment but the last, so it fills them to half on average. */
+static uint16_t flight_segment_bytes(const struct dp_look *look)
+{
+	uint16_t mean = look->in_flight / MAX(look->undelivered, 1);
+
+	return 2 * mean >= look->segment_bytes ? look->in_flight : mean;
+}
+
+static struct verdict_loss loss_of(const struct verdict_delivery *d, const struct verdict_watch *w,
+				   enum dp_way way)
+{
+	uint16_t client = verdict_client_tag(&w->connection.client);
+	uint16_t bytes = is_dropped_here(w, way) ? d->narrowing[way].passed_bytes_max ?: UINT16_MAX
+						 : flight_segment_bytes(&w->first);
+
+	return (struct verdict_loss){.sent_ms = w->began_ms,
+				     .served_ms = w->served_ms,
+				     .bytes = way == DP_WAY_REQUEST
+						      ? w->request_bytes
+						      : MIN(bytes, w->first.segment_bytes),
+				     .client = client,
+				     .connection = client ^ w->connection.client_port};
+}
+
+/* Returns whether the loss is the client's own. */
+static bool judge_large_loss(struct verdict_delivery *d, struct verdict_port *p,
+			     const struct verdict_watch *w, enum dp_way way, uint64_t now_ms)
+{
+	const struct verdict_loss loss = loss_of(d, w, way);
+	struct verdict_narrowing *n = &d->narrowing[way];
+
+	if (loss.bytes < DP_LARGE_BYTES)
+		return false;
+	if (!is_dropped_here(w, way) && verdict_narrow_excuse(n, &loss))
+		return true;
+	if ((is_dropped_here(w, way) || verdict_port_is_usual_client(p, &w->connection.client)) &&
+	    verdict_narrow_lose(n, &loss, p->history))
+		verdict_port_convict_narrow(p, narrow_fault[way], now_ms);
+	return false;
+}
+
+/* ---- one step */
+
 /* The held flows of the watches that have ended. */
 struct ended {
 	struct verdict_held delivered;
@@ -182,7 +267,7 @@ struct ended {
 	uint32_t lost;
 };
 
-static void release(const struct verdict_watch *w, struct verdict_port *p, struct ended *e)
+static void release(struct verdict_watch *w, struct verdict_port *p, struct ended *e)
 {
 	if (!w->held.served)
 		return;
@@ -190,6 +275,7 @@ static void release(const struct verdict_watch *w, struct verdict_port *p, struc
 	e->delivered.import_served += w->held.import_served;
 	e->client = verdict_client_tag(&w->connection.client);
 	verdict_port_admits(p, &w->connection.client);
+	w->held = (struct verdict_held){0};
 }
 
 static struct ended follow_watches(struct verdict_delivery *d, struct verdict_port *p,
@@ -200,14 +286,20 @@ static struct ended follow_watches(struct verdict_delivery *d, struct verdict_po
 	size_t kept = 0;
 
 	for (struct verdict_watch *w = d->watch; w < d->watch + d->count; w++) {
-		enum outcome outcome = follow(w, s, now_ms);
+		enum outcome outcome =
+			w->began_ms < d->narrowed_ms ? DELIVERED : follow(w, s, now_ms);
 
+		/* The path works, so a loss of this sample would be the client's own. */
+		if (verdict_narrow_has_passed(&d->narrowing[DP_WAY_REPLY], w->began_ms))
+			release(w, p, &e);
 		if (outcome == UNDECIDED) {
 			d->watch[kept++] = *w;
-		} else if (outcome == DELIVERED) {
-			release(w, p, &e);
 		} else if (outcome == REQUEST_LOST) {
+			(void)judge_large_loss(d, p, w, DP_WAY_REQUEST, now_ms);
 			t->lost_request_ms = w->began_ms;
+		} else if (outcome == DELIVERED ||
+			   judge_large_loss(d, p, w, DP_WAY_REPLY, now_ms)) {
+			release(w, p, &e);
 		} else {
 			t->lost_reply_ms = w->began_ms;
 			e.lost += w->held.served;
@@ -222,9 +314,14 @@ uint32_t verdict_delivery_step(struct verdict_delivery *d, struct verdict_port *
 			       const struct verdict_samples *s, struct verdict_traffic *t,
 			       uint64_t now_ms)
 {
-	/* The watches come first, so that a loss holds the flows of this observation too. */
-	const struct ended e = follow_watches(d, p, s, t, now_ms);
+	struct ended e;
 
+	if (s->narrowed_ms != d->narrowed_ms)
+		blame_tunnel(d, p, now_ms);
+	d->narrowed_ms = s->narrowed_ms;
+	note_passed(d, p, s, now_ms);
+	/* The watches come before the samples, so that a loss holds the flows of this observation too. */
+	e = follow_watches(d, p, s, t, now_ms);
 	take_snapshot(d, p, s, now_ms);
 	take_samples(d, p, s, t, now_ms);
 	add_flows(t, &e.delivered, 1);

@@ -7,12 +7,14 @@
  * After such a loss or a pause, the promptly served flows of each observation are held back until their sample has been delivered.
  * The flows of a lost sample never count as served, so the served share judges them like any other unserved flows.
  * The port also forgets what it has learnt just before the first loss. Otherwise junk would become its past and its usual clients.
+ * The loss of a large segment is also judged by itself (narrow.h).
  *
  * Memory    a record is ready when it is zero
  */
 #ifndef EDGE_VERDICT_DELIVERY_H
 #define EDGE_VERDICT_DELIVERY_H
 
+#include "edge/verdict/narrow.h"
 #include "edge/verdict/port.h"
 
 #define VERDICT_WATCHES 64 /* for the samples of a second */
@@ -27,10 +29,11 @@ struct verdict_delivery {
 	struct verdict_watch {
 		struct verdict_connection connection;
 		uint64_t began_ms, next_ms;
-		uint64_t first_ms;    /* when `first` was seen; 0 = never */
-		struct dp_look first; /* since the client last acknowledged data */
-		uint32_t patience_ms; /* for so long, an idle socket proves nothing */
-		bool is_request;      /* the client is known to have sent data */
+		uint64_t served_ms;	/* see verdict_loss */
+		uint64_t first_ms;	/* when `first` was seen; 0 = never */
+		struct dp_look first;	/* since the client last acknowledged data */
+		uint32_t patience_ms;	/* for so long, an idle socket proves nothing */
+		uint16_t request_bytes; /* that the client is known to have sent */
 		struct verdict_held {
 			uint16_t served, import_served;
 		} held;
@@ -39,11 +42,13 @@ struct verdict_delivery {
 	uint64_t replied_ms, requested_ms; /* when the latest watch of each kind began */
 	bool has_opened;		   /* a connection, since the latest watch of a request */
 	uint64_t lost_ms;		   /* when a reply was last lost */
+	uint64_t narrowed_ms;		   /* the latest of verdict_samples */
 	uint64_t hold_until_ms;
 	uint32_t further_flows; /* that were served beside a sample */
 	/* The clients that the port has recognized, at intervals; oldest first. */
 	struct verdict_tags recognized[VERDICT_SNAPSHOTS];
 	uint64_t recognized_ms;
+	struct verdict_narrowing narrowing[DP_WAYS];
 };
 
 /* The latest connections of an observation, and the way to their sockets. */
@@ -51,7 +56,10 @@ struct verdict_samples {
 	struct verdict_connection replied[DP_REPLIED_SAMPLES]; /* promptly, for the first time */
 	uint32_t replied_count;
 	struct verdict_connection requested; /* its client has sent data */
-	uint32_t pause_ms;		     /* between the samples of a healthy port */
+	uint16_t requested_bytes;
+	uint16_t passed_bytes[DP_WAYS]; /* of a large segment that was acknowledged; 0 = none */
+	uint64_t narrowed_ms;		/* when the path MTU of a tunnel last fell */
+	uint32_t pause_ms;		/* between the samples of a healthy port */
 	/* False: the socket is gone or cannot be seen. */
 	bool (*look)(void *arg, const struct verdict_connection *c, struct dp_look *ret_look);
 	void *arg;

@@ -106,6 +106,11 @@ void verdict_history_retract(struct verdict_history *h, uint64_t since_ms)
 			*s = (struct verdict_span){.at_ms = s->at_ms, .backlog = s->backlog};
 }
 
+uint64_t verdict_history_other_served_ms(const struct verdict_history *h, uint16_t client)
+{
+	return client == h->served_client ? h->other_served_ms : h->served_ms;
+}
+
 /* ---- for siblings */
 
 /* A port in doubt is judged by its worst recent stretch, so its siblings report theirs. */

@@ -110,6 +110,8 @@ float verdict_history_usual(const struct verdict_history *h); /* the prompt shar
 /* That share up to the last prompt reply, or 0 if the reply is older than VERDICT_HEIR_MS. */
 float verdict_history_legacy(const struct verdict_history *h, uint64_t now_ms);
 bool verdict_history_is_imported(const struct verdict_history *h); /* most recent flows are */
+/* When a client other than this one was last served. 0: never. */
+uint64_t verdict_history_other_served_ms(const struct verdict_history *h, uint16_t client);
 float verdict_history_flows_per_s(const struct verdict_history *h, uint64_t now_ms);
 
 #endif

@@ -45,6 +45,11 @@ bool verdict_port_knows(const struct verdict_port *p, const struct ip_addr *clie
 	return is_recognized(p, verdict_client_tag(client));
 }
 
+bool verdict_port_is_usual_client(const struct verdict_port *p, const struct ip_addr *client)
+{
+	return p->past.newcomers == CROWD_CLIENTS || verdict_port_knows(p, client);
+}
+
 static void recognize(struct verdict_port *p, uint16_t tag)
 {
 	if (verdict_tags_add(&p->past.recognized, tag))

@@ -187,6 +187,8 @@ uint16_t verdict_client_tag(const struct ip_addr *client);
 /* Remembers a client that the backend's firewall admits. */
 void verdict_port_admits(struct verdict_port *p, const struct ip_addr *client);
 bool verdict_port_knows(const struct verdict_port *p, const struct ip_addr *client);
+/* Does the port know the client, or has it too many clients to know them? */
+bool verdict_port_is_usual_client(const struct verdict_port *p, const struct ip_addr *client);
 bool verdict_port_is_witnessed(const struct verdict_port *p, uint64_t now_ms);
 bool verdict_port_is_serving(const struct verdict_port *p, uint64_t now_ms);
 /* Do several clients repeat their usual requests in UDP flows that always got replies? */
@@ -206,6 +208,8 @@ void verdict_port_exam_begin(struct verdict_port *p, uint64_t now_ms);
 void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms);
 /* Sets the fault without further examinations. */
 void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms);
+/* Sets the fault, or fails its trial, because a further large segment is lost on a narrow path. */
+void verdict_port_convict_narrow(struct verdict_port *p, enum fault fault, uint64_t now_ms);
 bool verdict_port_wants_queues(const struct verdict_port *p, uint64_t now_ms);
 /* Records a look at the accept queues, and sets the fault if one of them is stuck. */
 void verdict_port_note_queues(struct verdict_port *p, struct model_queues q, uint64_t now_ms);

@@ -52,6 +52,8 @@ static bool serves_again(const struct verdict_port *p, uint64_t now_ms)
 {
 	const struct verdict_share *s = &p->share;
 
+	if (p->proof.is_narrow)
+		return false;
 	/* Small replies arrive although the large ones are still lost. */
 	if (p->proof.share || p->fault == FAULT_UNDELIVERED)
 		return s->is_restored;
@@ -177,6 +179,19 @@ static void convict_at_once(struct verdict_port *p, struct verdict_finding found
 {
 	verdict_port_convict(p, found, now_ms);
 	p->silence.found = found.fault;
+}
+
+void verdict_port_convict_narrow(struct verdict_port *p, enum fault fault, uint64_t now_ms)
+{
+	if (p->fault && (p->fault != fault || !p->proof.at_ms))
+		return;
+	p->proof = (struct verdict_proof){
+		.at_ms = p->proof.at_ms ?: now_ms,
+		.expected =
+			p->fault ? p->proof.expected : verdict_history_legacy(p->history, now_ms),
+		.is_by_past = true,
+		.is_narrow = true};
+	convict_at_once(p, (struct verdict_finding){.fault = fault, .needs_clients = true}, now_ms);
 }
 
 bool verdict_port_wants_queues(const struct verdict_port *p, uint64_t now_ms)

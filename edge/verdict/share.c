@@ -375,7 +375,7 @@ static uint16_t busiest_client(const struct verdict_history *h, uint64_t since_m
 static void discount_one_client(const struct verdict_history *h, struct verdict_share *s)
 {
 	uint16_t busiest = busiest_client(h, s->since_ms);
-	uint64_t other_served_ms = busiest == h->served_client ? h->other_served_ms : h->served_ms;
+	uint64_t other_served_ms = verdict_history_other_served_ms(h, busiest);
 	bool has_bystander = other_served_ms && other_served_ms + BYSTANDER_MS > h->asked_ms;
 	struct verdict_share others = {0};
 	float asked = 0, served = 0, scale;

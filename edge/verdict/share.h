@@ -47,6 +47,7 @@ struct verdict_proof {
 	bool is_by_past;
 	bool is_tentative; /* junk and a lull in clients could explain it */
 	bool is_weak;	   /* only strangers have failed, and only a standby has served them */
+	bool is_narrow; /* only large segments are lost (narrow.h), so served flows prove nothing */
 	float waiting; /* unserved flows whose late replies would show that the port was only slow */
 	float late;    /* such replies */
 };

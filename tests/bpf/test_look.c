@@ -89,7 +89,7 @@ static void exchange_small_packets(void)
 
 	transmit(server, HEADER_BYTES);
 	assert_int_equal(read(client, data, sizeof(data)), HEADER_BYTES);
-	assert_false(look().has_received);
+	assert_int_equal(look().received, 0);
 	transmit(client, 1);
 	assert_int_equal(read(server, data, 1), 1);
 }
@@ -114,11 +114,13 @@ static void test_look_when_a_body_is_dropped_then_the_socket_is_sending(void **s
 		before = look();
 		assert_int_equal(before.count, 1);
 		assert_int_equal(before.acked, HEADER_BYTES);
-		assert_true(before.has_received);
-		assert_false(before.is_sending);
+		assert_int_equal(before.received, 1);
+		assert_int_equal(before.undelivered, 0);
 		transmit(server, BODY_BYTES);
 		after = look();
-		assert_true(after.is_sending);
+		assert_int_equal(after.undelivered, 1);
+		assert_int_equal(after.in_flight, i % 2 ? BODY_BYTES : 0);
+		assert_true(after.segment_bytes > BODY_BYTES);
 		assert_int_equal(after.acked, HEADER_BYTES);
 		assert_true(after.attempts > before.attempts);
 		disconnect();

@@ -246,6 +246,8 @@ static void first(struct bf *b, const struct way *w, const struct bf_in *in, str
 	for (size_t i = 0; i < DP_SAMPLE_KINDS; i++)
 		ret->left.pulse.asked[i].at = !!ret->left.pulse.asked[i].at;
 	ret->left.pulse.latest[0].requested.at = !!ret->left.pulse.latest[0].requested.at;
+	for (size_t i = 0; i < DP_RECEIPTS; i++)
+		ret->left.pulse.receipt[i].start_us = ret->left.pulse.receipt_stamp[i] = 0;
 	bf_flow_each(b, false, false, fwd_cb, ret);
 	bf_flow_each(b, false, true, rev_cb, ret);
 }

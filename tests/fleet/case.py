@@ -42,6 +42,7 @@ class Case:
         self.victims = {}  # the fault of each backend
         self.streams, self.side_streams, self.holders = [], [], []
         self.surveys, self.table_sizes, self.noise = [], set(), None
+        self.lossy = None  # a stream of clients whose own lines lose packets
         self.began = time.monotonic()
         self.errors = []  # the name of a check, and a text
 
@@ -141,6 +142,9 @@ class Case:
         is_limited = self.has("clients=one max-client-conns=3")
         per_s = per_s if region == HOME and not is_limited else min(per_s, 2)
         options = dict(verb=self._verb(), size=self.fault.request_bytes)
+        if self.fault.lossy_hosts and region == HOME:
+            self.lossy = stream(PORT, self.fault.lossy_hosts, per_s, **options)
+        options.update(sized_share=self.fault.sized_share)
         self.streams += [stream(p, hosts, per_s, **options) for p in self.fault.ports]
         if self.has("app=polls"):
             self.side_streams.append(stream(PORT, hosts, per_s / 2, verb="poll"))
@@ -208,6 +212,8 @@ class Case:
 
     def disturb(self):
         for backend, fault in self.victims.items():
+            if self.lossy:
+                backend.words["lossy"] = self.lossy.address_range()
             for step in fault.steps:
                 self.damage.enter_context(step(backend))
         for stream in self.streams + self.side_streams:
@@ -217,7 +223,7 @@ class Case:
                 **dict(verb=self._verb()) | self.fault.noise
             )
             (victim,) = self.victims
-            victim.words["noise"] = f"{self.noise.sources[0]}-{self.noise.sources[-1]}"
+            victim.words["noise"] = self.noise.address_range()
             space = self.fault.noise_reaches
             counter = nft(space, "prerouting", COUNT_NOISE, table="noise{port}")
             self.damage.enter_context(counter(victim))
@@ -247,7 +253,7 @@ class Case:
             space = self.fault.noise_reaches
             rules = victim.shell(space, "nft list table inet noise{port}")
             self.noise_packets = int(re.search(r"packets (\d+)", rules)[1])
-        for stream in self.side_streams:
+        for stream in filter(None, [*self.side_streams, self.lossy]):
             stream.is_running = False
 
     def recover(self):
@@ -262,7 +268,7 @@ class Case:
             self.errors += [("recovery", text) for text in self._unrecovered()]
         for client in self.streams + self.holders:
             client.is_running = False
-        streams = self.streams + self.side_streams
+        streams = list(filter(None, [*self.streams, *self.side_streams, self.lossy]))
         if not wait_until(
             lambda: all(holder.has_ended for holder in self.holders)
             and not any(stream.open for stream in streams),

@@ -16,6 +16,7 @@ from mesh import HOME, WAIT_S
 TIMEOUT_S = 2.5
 POLL_S = 15  # as in fleetapp.c
 CATCH_UP_S = 0.2  # A longer pause of the clients causes no burst.
+SMALL_BYTES = 32
 TCP_REPAIR = 19
 _serials = itertools.count()
 
@@ -68,7 +69,7 @@ class Flow(contextlib.AbstractContextManager):
             if self.service.case["app"] == "greeting":
                 return (yield from self._receive(b"ask\n", TIMEOUT_S))
 
-    def ask(self, verb, size=32, timeout_s=TIMEOUT_S):
+    def ask(self, verb, size=SMALL_BYTES, timeout_s=TIMEOUT_S):
         request = f"{verb} {next(_serials)} ".ljust(size, "x").encode() + b"\n"
         self.sock.sendto(request, self.to)
         if verb == "log":
@@ -120,7 +121,8 @@ class Stream:
     per_s: float
     region: str = HOME
     verb: str = "ask"
-    size: int = 32
+    size: int = SMALL_BYTES
+    sized_share: float = 1  # The other requests are small.
     is_forged: bool = False  # Only the first packet is sent.
     vanishes: bool = False  # The client ends without a FIN or a reset.
     count: int = None
@@ -131,6 +133,9 @@ class Stream:
         self.is_running, self.is_paused = True, False
         self.timeout_s = TIMEOUT_S + (POLL_S if self.verb == "poll" else 0)
         self.service.lab.loop.spawn(self._run())
+
+    def address_range(self):
+        return f"{self.sources[0]}-{self.sources[-1]}"
 
     def between(self, since, until=float("inf")):
         return sorted(r for r in self.results[:] if since <= r.sent < until)
@@ -151,6 +156,7 @@ class Stream:
 
     def _flow(self, source):
         sent, server, error = time.monotonic(), None, None
+        size = self.size if random.random() < self.sized_share else SMALL_BYTES
         ends = source, random.choice(self.ports), self.source_port
         with Flow(self.service, self.region, self.protocol, *ends) as flow:
             if self.is_forged:
@@ -163,7 +169,7 @@ class Stream:
             try:
                 server = yield from flow.connect()
                 if not server or self.verb in ("poll", "page"):
-                    server = yield from flow.ask(self.verb, self.size, self.timeout_s)
+                    server = yield from flow.ask(self.verb, size, self.timeout_s)
                 if self.vanishes:
                     flow.sock.setsockopt(socket.IPPROTO_TCP, TCP_REPAIR, 1)
             except OSError as failure:

@@ -72,6 +72,8 @@ class Fault:
     has_container_id: bool = False  # Its control group has the name that Docker gives.
     verb: str = "ask"  # See fleetapp.c.
     request_bytes: int = 32
+    sized_share: float = 1  # The other requests are small.
+    lossy_hosts: range = None  # Further usual clients, which the steps cut off.
     noise: dict = None  # The arguments of Service.stream() for additional traffic.
     noise_reaches: str = APP
     pauses_clients: bool = False
@@ -169,6 +171,8 @@ SINGLE_PACKETS = dict(request_bytes=1100, needs=f"{SEEN_TCP} app!=greeting")
 IN_PARTS = dict(request_bytes=1100, verb="page")
 DROP_LARGE_INPUT = nft(APP, "input", f"{OWN_REQUEST} {LARGE} drop")
 fault("input-drop-large", "worker", DROP_LARGE_INPUT, **SINGLE_PACKETS)
+SOME = dict(sized_share=0.25)
+fault("input-drop-some-large", "worker", DROP_LARGE_INPUT, **SINGLE_PACKETS, **SOME)
 REFUSES = dict(traceless="place=kubernetes")  # A closed port would answer alike.
 fault(
     "input-reject",
@@ -266,6 +270,15 @@ fault("postrouting-drop", "way_back", nft(APP, "postrouting", f"{OWN_REPLY} drop
 DROP_LARGE_OUTPUT = nft(APP, "output", f"{OWN_REPLY} {LARGE} drop")
 fault("output-drop-large", "way_back", DROP_LARGE_OUTPUT, **SINGLE_PACKETS)
 fault("output-drop-body", "way_back", DROP_LARGE_OUTPUT, needs=SEEN_TCP, **IN_PARTS)
+fault("output-drop-some-large", "way_back", DROP_LARGE_OUTPUT, **SINGLE_PACKETS, **SOME)
+SOME_BODIES = IN_PARTS | SOME
+fault(
+    "output-drop-some-bodies",
+    "way_back",
+    DROP_LARGE_OUTPUT,
+    needs=SEEN_TCP,
+    **SOME_BODIES,
+)
 # A full queue also drops the container's answers to ARP. Without a permanent entry, the
 # requests would stop too, at a random moment.
 KNOWN_NEIGHBOUR = shell(
@@ -350,13 +363,14 @@ fault(
     nft(ROUTER, "forward", f"iifname {NODE} {VIP_REPLY} drop"),
     needs=f"protocol=tcp return=direct near!=3 standby=default {VIA_TUNNEL} {ALONE}",
 )
-fault(
-    "provider-drops-direct-body",
-    "way_back",
-    nft(ROUTER, "forward", f"iifname {NODE} {VIP_REPLY} {LARGE} drop"),
-    needs=f"{SEEN_TCP} return=direct near!=3 standby=default {VIA_TUNNEL} {ALONE}",
-    **IN_PARTS,
-)
+for name, options in ("body", IN_PARTS), ("some-bodies", SOME_BODIES):
+    fault(
+        f"provider-drops-direct-{name}",
+        "way_back",
+        nft(ROUTER, "forward", f"iifname {NODE} {VIP_REPLY} {LARGE} drop"),
+        needs=f"{SEEN_TCP} return=direct near!=3 standby=default {VIA_TUNNEL} {ALONE}",
+        **options,
+    )
 
 # ---- Changes by an operator. Another backend always has room.
 
@@ -461,6 +475,17 @@ fault(
     nft(ROUTER, "forward", DEAF),
     noise=STRANGERS,
     needs=f"protocol=tcp origin=home clients=many {ALONE}",
+)
+# Half of the usual clients lose large packets on their own lines. A backend that has
+# only such clients for some seconds cannot be told from a faulty one.
+fault(
+    "calm-narrow-clients",
+    "",
+    nft(ROUTER, "forward", f"{VIP_REPLY} {{nft_ip}} daddr {{lossy}} {LARGE} drop"),
+    lossy_hosts=range(9, 17),
+    needs=f"protocol=tcp clients=many rate!=rare hash!=source max-conns!=4"
+    f" max-client-conns!=3 {ALONE}",
+    **IN_PARTS,
 )
 calm("syn-flood", FLOOD, needs="protocol=tcp closed=default")
 calm("garbage", dict(STRANGERS, verb="garbage"), needs="app!=greeting")

@@ -164,6 +164,7 @@ class Oracle:
             return case.began + PROMISE_S + (30 if self.has("reset_after=30s") else 3)
         losses = sorted(r.sent for r in lost(case.results(case.calm_until)))
         is_weak = self.has("fault=app-lossy|app-crash-loop") or self.has("app=polls")
+        is_weak |= case.fault.sized_share < 1 and self.has("rate=rare")
         each = WEAK_EVIDENCE_FLOWS if is_weak else EVIDENCE_FLOWS
         needed = max(1, len(self.broken)) * (1 if self.is_certain else each)
         if not losses:
@@ -473,9 +474,16 @@ class Oracle:
             for sample in self.samples
             for p in sample.problems
         )
+        small_share = 1 - case.fault.sized_share
+        spared = math.log(RISK, small_share) if small_share else 2  # by chance
         for backend in () if has_effect else self.broken:
-            if sum(r.server == backend.name for r in hit) > 2:
+            if sum(r.server == backend.name for r in hit) > spared:
                 yield f"the fault has no effect on {backend.name}"
+        if case.lossy:
+            before = case.lossy.between(0, case.calm_until - UNDER_WAY_S)
+            during = case.lossy.between(case.began, case.until - TIMEOUT_S)
+            if lost(before) == before or lost(during) != during:
+                yield f"lossy clients: {summary(before)}, and then {summary(during)}"
         if case.noise:
             if case.noise_packets < NOISE_MIN and self.has("hash!=source max-conns!=4"):
                 yield f"only {case.noise_packets} packets of noise have arrived"

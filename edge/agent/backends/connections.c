@@ -56,6 +56,8 @@ uint32_t agent_connections_follow(struct own_backend *o, struct own_port *p,
 	const struct dp_latest *before = &o->seen->latest[at], *latest = &now->latest[at];
 	struct verdict_samples samples = {
 		.requested = sampled(o, p, &before->requested, &latest->requested),
+		.requested_bytes = latest->requested_bytes,
+		.narrowed_ms = o->agent->view->narrowed_ms,
 		.pause_ms = MAX(SAMPLE_PAUSE_MS, SAMPLE_COST_MS * o->agent->backends->awake_count),
 		.look = look,
 		.arg = o};
@@ -69,6 +71,9 @@ uint32_t agent_connections_follow(struct own_backend *o, struct own_port *p,
 		if (c.port)
 			samples.replied[samples.replied_count++] = c;
 	}
+	for (size_t way = 0; way < DP_WAYS; way++)
+		if (latest->passed[way].count != before->passed[way].count)
+			samples.passed_bytes[way] = latest->passed[way].bytes;
 	if (!p->delivery && !(p->delivery = calloc(1, sizeof(*p->delivery))))
 		return 0;
 	return verdict_delivery_step(p->delivery, &p->record, &samples, t, now_ms);

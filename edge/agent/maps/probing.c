@@ -348,6 +348,7 @@ static void step(struct agent *a, struct probed *p, bool is_fwd_up, uint64_t now
 	struct mapw_traffic traffic = {0};
 	bool was_cut = p->record.is_cut, was_lossy = p->record.is_lossy;
 	bool was_narrow = p->record.is_narrow;
+	uint32_t former_mtu = p->record.mtu.bytes;
 
 	if (idx)
 		traffic = mapw_take_traffic(a->maps->mapw, idx);
@@ -364,6 +365,8 @@ static void step(struct agent *a, struct probed *p, bool is_fwd_up, uint64_t now
 	p->is_translated = p->facts.may_translate && p->record.has_agreed &&
 			   !p->record.bypass.is_used &&
 			   mapw_transit(a->maps->mapw)->peer[idx].xlat_until_ticks;
+	if (p->record.mtu.bytes < former_mtu || p->record.is_narrow > was_narrow)
+		a->view->narrowed_ms = now_ms;
 	if (p->record.may_lack_prefix) {
 		p->is_prefix_due = true;
 		agent_invalidate(a, AGENT_PEERS, AGENT_LAZY);

@@ -125,6 +125,7 @@ struct view_state {
 	uint64_t filter_changes;
 	uint64_t clock_id;     /* of the timed leases that this run adds; 0 = none yet */
 	struct probed *probed; /* by mesh address; written by maps/probing.c */
+	uint64_t narrowed_ms;  /* when the path MTU of one of those last fell */
 	const struct world_source *summaries; /* NULL: each node knows all records */
 	struct judging *judging;	      /* peer_checks.c */
 	uint64_t tiers_ms;		      /* when the order of regions was last checked */

@@ -8,6 +8,7 @@ lab=regions=1,roles=mixed,place=container
 vpn=$lab,variant=worker-vpn-kill-switch,protocol=udp,return=direct
 export CASE="$lab,fault=app-stopped,on_failure=reset,rate=busy
 	$lab,fault=remove,app=long
+	$lab,fault=output-drop-some-bodies,rate=busy $lab,fault=calm-narrow-clients
 	$lab,fault=container-gains-address,protocol=udp,app=polls
 	$lab,fault=container-small-mtu,protocol=udp,watch=cgroup
 	${lab%,*},fault=prerouting-stale-dnat,protocol=udp,app=one-way,check=request

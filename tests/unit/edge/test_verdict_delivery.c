@@ -14,12 +14,17 @@
 #define CONNECTIONS_MAX 8192
 #define USUAL 1 /* the first of eight clients */
 #define STRANGER 101
+#define LONE 201 /* a single client */
+#define REQUEST_BYTES 60
+#define FULL_BYTES 1368
 
 enum fate {
 	ARRIVES,
+	PASSES,	       /* the same, with large segments in both directions */
 	TRICKLES,      /* segments are repeated, but the client acknowledges more and more */
 	WAITS,	       /* for a client that does not read */
 	LOSES_BODY,    /* the header passes */
+	LOSES_CRUMBS,  /* the same with many small writes */
 	LOSES_LATER,   /* the same, but the body is sent after 0.3 s */
 	LOSES_REPLY,   /* no part of it passes the hooks */
 	LOSES_REQUEST, /* only the handshake passes */
@@ -41,7 +46,7 @@ static struct {
 		uint64_t began_ms;
 	} socket[CONNECTIONS_MAX]; /* by client port */
 	uint16_t socket_count;
-	uint64_t now_ms, exam_end_ms;
+	uint64_t now_ms, exam_end_ms, narrowed_ms;
 	unsigned looks, unserved;
 } w;
 
@@ -57,10 +62,12 @@ static bool look(void *arg, const struct verdict_connection *c, struct dp_look *
 
 	(void)arg;
 	w.looks++;
-	*ret_look = (struct dp_look){.has_received = fate != LOSES_REQUEST};
-	if (fate == ARRIVES || fate >= LOSES_REQUEST || (fate == LOSES_LATER && age_ms < 300))
+	*ret_look = (struct dp_look){.received = fate == LOSES_REQUEST ? 0 : FULL_BYTES,
+				     .segment_bytes = FULL_BYTES};
+	if (fate <= PASSES || fate >= LOSES_REQUEST || (fate == LOSES_LATER && age_ms < 300))
 		return true;
-	ret_look->is_sending = true;
+	ret_look->undelivered = fate == LOSES_CRUMBS ? 12 : 3;
+	ret_look->in_flight = fate == LOSES_REPLY ? 0 : 3 * FULL_BYTES;
 	ret_look->attempts = fate == WAITS ? 2 : age_ms / 300;
 	ret_look->acked = fate == TRICKLES ? age_ms : 200;
 	return true;
@@ -70,7 +77,8 @@ static void open_connection(struct stream s, struct verdict_traffic *t,
 			    struct verdict_samples *samples)
 {
 	uint16_t id = w.socket_count++;
-	struct verdict_connection c = {address(s.first_client + id % 8), id, 80};
+	struct verdict_connection c = {
+		address(s.first_client + (s.first_client == LONE ? 0 : id % 8)), id, 80};
 	uint16_t tag = verdict_client_tag(&c.client);
 
 	assert_true(id < CONNECTIONS_MAX);
@@ -83,6 +91,9 @@ static void open_connection(struct stream s, struct verdict_traffic *t,
 	t->asked = c.client;
 	t->clients.asked = tag;
 	samples->requested = c;
+	samples->requested_bytes = s.fate == LOSES_REQUEST ? FULL_BYTES : REQUEST_BYTES;
+	for (size_t way = 0; way < DP_WAYS && s.fate == PASSES; way++)
+		samples->passed_bytes[way] = FULL_BYTES;
 	if (s.fate == LOSES_REPLY || s.fate == LOSES_REQUEST || s.fate == IS_IGNORED)
 		return;
 	t->sign[DP_SIGN_REPLY]++;
@@ -115,8 +126,9 @@ static unsigned play(unsigned duration_ms, struct stream first, struct stream se
 	unsigned faulty = 0;
 
 	for (unsigned ms = 0; ms < duration_ms; ms += TICK_MS) {
-		struct verdict_samples samples = {.pause_ms = 125, .look = look};
-		struct verdict_traffic t = {.asked_bytes = 60};
+		struct verdict_samples samples = {
+			.narrowed_ms = w.narrowed_ms, .pause_ms = 125, .look = look};
+		struct verdict_traffic t = {.asked_bytes = REQUEST_BYTES};
 		const struct stream streams[] = {first, second};
 
 		w.now_ms += TICK_MS;
@@ -269,9 +281,96 @@ static void test_a_standby_that_delivers_its_replies_confirms_the_fault(void **s
 	assert_int_equal(play_clients(60000, LOSES_BODY, 250), 60000 / TICK_MS);
 }
 
+static const struct loss {
+	enum fate fate;
+	enum fault want;
+} large_losses[] = {{LOSES_BODY, FAULT_UNDELIVERED},
+		    {LOSES_REPLY, FAULT_UNDELIVERED},
+		    {LOSES_REQUEST, FAULT_BLOCKED}};
+
+static void test_a_loss_of_few_large_segments_lasts_until_one_passes(void **state)
+{
+	(void)state;
+	for (const struct loss *l = large_losses; l < large_losses + 3; l++)
+		for (unsigned every_ms = 100; every_ms <= 300; every_ms += 200) {
+			const struct stream small = {ARRIVES, every_ms, USUAL};
+			const struct stream lost = {l->fate, 950, USUAL};
+
+			begin(every_ms);
+			play(8000, small, lost);
+			assert_int_equal(w.port.fault, l->want);
+			assert_int_equal(play(60000, small, lost), 60000 / TICK_MS);
+			assert_int_equal(play(10000, small, (struct stream){0}), 10000 / TICK_MS);
+			assert_int_equal(play_clients(1000, PASSES, 1000), 0);
+		}
+}
+
+static void test_such_a_fault_ends_if_its_trial_loses_nothing(void **state)
+{
+	(void)state;
+	begin(250);
+	play(8000, (struct stream){ARRIVES, 250, USUAL}, (struct stream){LOSES_BODY, 950, USUAL});
+	assert_in_range(play_clients(60000, ARRIVES, 250), 30000 / TICK_MS, 50000 / TICK_MS);
+}
+
+static void test_clients_with_narrow_lines_are_no_fault_while_large_replies_pass(void **state)
+{
+	(void)state;
+	for (size_t k = 0; k < PAUSES; k++) {
+		const struct stream good = {PASSES, pauses_ms[k] + TICK_MS, USUAL};
+		struct stream bad = {PASSES, pauses_ms[k], STRANGER};
+
+		begin(pauses_ms[k]);
+		play(20000, good, bad);
+		bad.fate = LOSES_BODY;
+		assert_int_equal(play(60000, good, bad), 0);
+		play_clients(8000, LOSES_BODY, pauses_ms[k]);
+		assert_int_equal(w.port.fault, FAULT_UNDELIVERED);
+	}
+}
+
+static void test_one_client_that_loses_large_replies_counts_only_if_it_is_alone(void **state)
+{
+	const struct stream lost = {LOSES_BODY, 950, LONE};
+
+	(void)state;
+	for (int is_alone = 0; is_alone < 2; is_alone++) {
+		begin(100);
+		play(5000, (struct stream){ARRIVES, 100, LONE}, (struct stream){0});
+		play(20000, (struct stream){ARRIVES, 100, is_alone ? LONE : USUAL}, lost);
+		assert_int_equal(w.port.fault, is_alone ? FAULT_UNDELIVERED : FAULT_NONE);
+	}
+}
+
+/* No large segment could ever pass and clear this port. */
+static void test_lost_small_writes_do_not_add_up_to_a_large_segment(void **state)
+{
+	(void)state;
+	begin(100);
+	assert_int_equal(play(60000, (struct stream){ARRIVES, 100, USUAL},
+			      (struct stream){LOSES_CRUMBS, 1950, USUAL}),
+			 0);
+}
+
+/* The edge avoids the narrow tunnel, so no further flow comes. */
+static void test_replies_that_a_narrow_tunnel_has_lost_are_no_fault(void **state)
+{
+	(void)state;
+	for (unsigned lost_ms = 2750; lost_ms <= 8000; lost_ms += 750) {
+		begin(250);
+		play_clients(lost_ms, LOSES_BODY, 250);
+		w.narrowed_ms = w.now_ms + 1;
+		assert_int_equal(play_clients(10000, ARRIVES, 0), 0);
+		play_clients(8000, LOSES_BODY, 250);
+		assert_int_equal(w.port.fault, FAULT_UNDELIVERED);
+	}
+}
+
 static void test_old_connections_do_not_take_the_samples_of_requests(void **state)
 {
-	struct verdict_samples old = {.requested = {address(USUAL), 0, 80}, .look = look};
+	struct verdict_samples old = {.requested = {address(USUAL), 0, 80},
+				      .requested_bytes = REQUEST_BYTES,
+				      .look = look};
 
 	(void)state;
 	begin(250);
@@ -303,6 +402,14 @@ int main(void)
 		cmocka_unit_test(test_neither_long_polls_nor_a_late_body_end_the_fault),
 		cmocka_unit_test(test_a_few_small_replies_do_not_end_the_fault),
 		cmocka_unit_test(test_a_standby_that_delivers_its_replies_confirms_the_fault),
+		cmocka_unit_test(test_a_loss_of_few_large_segments_lasts_until_one_passes),
+		cmocka_unit_test(test_such_a_fault_ends_if_its_trial_loses_nothing),
+		cmocka_unit_test(
+			test_clients_with_narrow_lines_are_no_fault_while_large_replies_pass),
+		cmocka_unit_test(
+			test_one_client_that_loses_large_replies_counts_only_if_it_is_alone),
+		cmocka_unit_test(test_lost_small_writes_do_not_add_up_to_a_large_segment),
+		cmocka_unit_test(test_replies_that_a_narrow_tunnel_has_lost_are_no_fault),
 		cmocka_unit_test(test_old_connections_do_not_take_the_samples_of_requests),
 		cmocka_unit_test(test_a_healthy_port_costs_eight_looks_a_second_at_most),
 	};

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "edge/verdict/narrow.h"
+
+#include <math.h>
+#include <sys/param.h>
+
+#define OPTION_BYTES 16u /* full segments differ by their TCP options */
+#define RECENT_MS 2000u
+#define LASTING_MS 2000u    /* between the first and the last loss of a proof */
+#define RUN_PAUSE_MS 60000u /* outlasts the wait for a trial */
+#define PROOF_EVIDENCE 10
+#define STRAY_MIN 0.08f /* a proof then takes four losses */
+#define STRAY_MAX 0.7f	/* and 29 */
+#define STRAY_RISE 8	/* samples */
+#define STRAY_FALL 32
+
+static bool covers(uint16_t passed_bytes, uint16_t lost_bytes)
+{
+	return passed_bytes + OPTION_BYTES >= lost_bytes;
+}
+
+static void count_stray(struct verdict_narrowing *n)
+{
+	n->stray_share += (1 - n->stray_share) / STRAY_RISE;
+}
+
+static bool is_beyond_chance(const struct verdict_narrowing *n)
+{
+	float chance = fminf(fmaxf(n->stray_share, STRAY_MIN), STRAY_MAX);
+
+	return (float)n->run.count * -logf(chance) >= PROOF_EVIDENCE &&
+	       n->run.last.sent_ms >= n->run.first.sent_ms + LASTING_MS;
+}
+
+bool verdict_narrow_pass(struct verdict_narrowing *n, uint16_t bytes, uint64_t now_ms)
+{
+	bool was_narrow;
+
+	if (covers(bytes, n->passed_bytes) || now_ms > n->passed_ms + RECENT_MS) {
+		n->passed_ms = now_ms;
+		n->passed_bytes = bytes;
+	}
+	n->passed_bytes_max = MAX(n->passed_bytes_max, bytes);
+	if (!covers(bytes, n->run.bytes))
+		return false;
+	was_narrow = is_beyond_chance(n);
+	for (uint32_t i = 0; !was_narrow && i < n->run.count; i++)
+		count_stray(n);
+	n->stray_share -= n->stray_share / STRAY_FALL;
+	n->run = (struct verdict_run){0};
+	return was_narrow;
+}
+
+/* Once some clients are known to have narrow lines, a slightly earlier segment suffices. */
+bool verdict_narrow_has_passed(const struct verdict_narrowing *n, uint64_t since_ms)
+{
+	return since_ms < n->passed_ms + (n->stray_share > STRAY_MIN ? RECENT_MS : 0);
+}
+
+bool verdict_narrow_excuse(struct verdict_narrowing *n, const struct verdict_loss *loss)
+{
+	if (!covers(n->passed_bytes, loss->bytes) || !verdict_narrow_has_passed(n, loss->sent_ms))
+		return false;
+	count_stray(n);
+	return true;
+}
+
+bool verdict_narrow_lose(struct verdict_narrowing *n, const struct verdict_loss *loss,
+			 const struct verdict_history *h)
+{
+	struct verdict_run *r = &n->run;
+	bool has_other_clients;
+
+	if (!r->count || loss->sent_ms > r->last.sent_ms + RUN_PAUSE_MS)
+		*r = (struct verdict_run){.first = *loss, .bytes = loss->bytes};
+	if (!verdict_tags_add(&r->connections, loss->connection))
+		return false;
+	r->count++;
+	r->last = *loss;
+	r->bytes = MIN(r->bytes, loss->bytes);
+	r->has_several_clients |= loss->client != r->first.client;
+	has_other_clients = verdict_history_other_served_ms(h, loss->client) > r->first.sent_ms;
+	/* If no flow is served at all, the served share judges the loss. It also sees the end of that fault sooner. */
+	return is_beyond_chance(n) && (r->has_several_clients || !has_other_clients) &&
+	       loss->served_ms > r->first.sent_ms + LASTING_MS;
+}
