@@ -2,11 +2,11 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # The bytes that a node without clients sends and receives on its uplink, with all headers from Ethernet up. The mesh is one region of
 # NODES (2) edges, each with a backend of one service. NODES=tutorial measures the tutorial's two machines instead.
-# SETTLE_S (45) seconds after the mesh has become healthy, the mean of all nodes is taken in each of RUNS (5) periods of
+# SETTLE_S (45, and 3 more for each node) seconds after the mesh has become healthy, the mean of all nodes is taken in each of RUNS (5) periods of
 # PERIOD_S (24) seconds. Five such periods cover one WireGuard handshake with each peer.
 . tests/net/rented.sh
 . tests/bench/failover/common.sh
-NODES=${NODES:-2} RUNS=${RUNS:-5} SETTLE_S=${SETTLE_S:-45} PERIOD_S=${PERIOD_S:-24}
+NODES=${NODES:-2} RUNS=${RUNS:-5} PERIOD_S=${PERIOD_S:-24}
 [[ $NODES =~ ^([1-9][0-9]*|tutorial)$ ]] || lab_die "got NODES=$NODES, want a number or tutorial"
 
 region_up() {
@@ -37,7 +37,7 @@ fi
 
 # Starting many nodes overloads a small machine. They then report each other as degraded, and withdraw those reports over a minute or two.
 soon is_well || exit 1
-sleep "$SETTLE_S" # gossip repeats the news of the joins for a while
+sleep "${SETTLE_S:-$((45 + 3 * ${#machines[@]}))}" # gossip repeats the news of the joins for a while
 for ((round = 0; round < RUNS; round++)); do took wire "$(lab_wire_rate "$PERIOD_S" "${machines[@]}")"; done
 lab_wait 'a healthy mesh' 5 is_well || exit 1
 note "idle: bytes/s in each period: $(xargs <"$LAB_DIR/took-wire")"
