@@ -233,12 +233,18 @@ static struct verdict_loss loss_of(const struct verdict_delivery *d, const struc
 						 : flight_segment_bytes(&w->first);
 
 	return (struct verdict_loss){.sent_ms = w->began_ms,
-				     .served_ms = w->served_ms,
 				     .bytes = way == DP_WAY_REQUEST
 						      ? w->request_bytes
 						      : MIN(bytes, w->first.segment_bytes),
 				     .client = client,
 				     .connection = client ^ w->connection.client_port};
+}
+
+/* Otherwise the served share judges lost replies. That leaves time to find a narrow tunnel. */
+static bool are_small_replies_passing(const struct verdict_watch *w,
+				      const struct verdict_narrowing *n)
+{
+	return w->served_ms > n->run.first.sent_ms + WATCH_MS + STUCK_MS;
 }
 
 /* Returns whether the loss is the client's own. */
@@ -253,7 +259,8 @@ static bool judge_large_loss(struct verdict_delivery *d, struct verdict_port *p,
 	if (!is_dropped_here(w, way) && verdict_narrow_excuse(n, &loss))
 		return true;
 	if ((is_dropped_here(w, way) || verdict_port_is_usual_client(p, &w->connection.client)) &&
-	    verdict_narrow_lose(n, &loss, p->history))
+	    verdict_narrow_lose(n, &loss, p->history) &&
+	    (way == DP_WAY_REQUEST || are_small_replies_passing(w, n)))
 		verdict_port_convict_narrow(p, narrow_fault[way], now_ms);
 	return false;
 }

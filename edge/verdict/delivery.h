@@ -29,7 +29,7 @@ struct verdict_delivery {
 	struct verdict_watch {
 		struct verdict_connection connection;
 		uint64_t began_ms, next_ms;
-		uint64_t served_ms;	/* see verdict_loss */
+		uint64_t served_ms;	/* when the port had last served a flow by then */
 		uint64_t first_ms;	/* when `first` was seen; 0 = never */
 		struct dp_look first;	/* since the client last acknowledged data */
 		uint32_t patience_ms;	/* for so long, an idle socket proves nothing */

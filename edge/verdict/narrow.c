@@ -80,7 +80,5 @@ bool verdict_narrow_lose(struct verdict_narrowing *n, const struct verdict_loss 
 	r->bytes = MIN(r->bytes, loss->bytes);
 	r->has_several_clients |= loss->client != r->first.client;
 	has_other_clients = verdict_history_other_served_ms(h, loss->client) > r->first.sent_ms;
-	/* If no flow is served at all, the served share judges the loss. It also sees the end of that fault sooner. */
-	return is_beyond_chance(n) && (r->has_several_clients || !has_other_clients) &&
-	       loss->served_ms > r->first.sent_ms + LASTING_MS;
+	return is_beyond_chance(n) && (r->has_several_clients || !has_other_clients);
 }

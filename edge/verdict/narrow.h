@@ -14,7 +14,6 @@
 
 struct verdict_loss {
 	uint64_t sent_ms;
-	uint64_t served_ms;	     /* when the port had last served a flow by then */
 	uint16_t bytes;		     /* of the segment */
 	uint16_t client, connection; /* tags */
 };
@@ -37,7 +36,7 @@ bool verdict_narrow_pass(struct verdict_narrowing *n, uint16_t bytes, uint64_t n
 bool verdict_narrow_has_passed(const struct verdict_narrowing *n, uint64_t since_ms);
 /* Returns whether the client's own line explains the loss, because other segments of its size have passed. */
 bool verdict_narrow_excuse(struct verdict_narrowing *n, const struct verdict_loss *loss);
-/* Adds a loss to the run. Returns whether it is a new one, and the run proves that only large segments are lost. */
+/* Adds a loss to the run. Returns whether it is a new one, and the run proves a narrow path. */
 bool verdict_narrow_lose(struct verdict_narrowing *n, const struct verdict_loss *loss,
 			 const struct verdict_history *h);
 

@@ -48,6 +48,7 @@ static struct {
 	uint16_t socket_count;
 	uint64_t now_ms, exam_end_ms, narrowed_ms;
 	unsigned looks, unserved;
+	bool is_request_uncounted;
 } w;
 
 static struct ip_addr address(unsigned client)
@@ -88,6 +89,8 @@ static void open_connection(struct stream s, struct verdict_traffic *t,
 	if (s.fate != LOSES_REQUEST)
 		t->sign[DP_SIGN_ACKED]++;
 	t->tally[DP_TALLY_ASKED] = t->tally[DP_TALLY_ACCEPTED] += 1;
+	if (w.is_request_uncounted)
+		t->tally[DP_TALLY_ASKED] = 0;
 	t->asked = c.client;
 	t->clients.asked = tag;
 	samples->requested = c;
@@ -183,7 +186,8 @@ static void test_each_loss_gets_its_name_within_eight_seconds_and_ends_with_the_
 			assert_int_equal(w.port.fault, cases[i].want);
 			assert_int_equal(play_clients(20000, cases[i].fate, pauses_ms[k]),
 					 20000 / TICK_MS);
-			play_clients(8000, ARRIVES, pauses_ms[k]);
+			play_clients(8000, cases[i].fate == LOSES_REQUEST ? PASSES : ARRIVES,
+				     pauses_ms[k]);
 			assert_int_equal(w.port.fault, FAULT_NONE);
 		}
 }
@@ -305,6 +309,16 @@ static void test_a_loss_of_few_large_segments_lasts_until_one_passes(void **stat
 		}
 }
 
+/* The served share may count these flows only when their clients close. */
+static void test_four_lost_requests_suffice_without_the_served_share(void **state)
+{
+	(void)state;
+	begin(1000);
+	w.is_request_uncounted = true;
+	play_clients(4000, LOSES_REQUEST, 1000);
+	assert_int_equal(w.port.fault, FAULT_BLOCKED);
+}
+
 static void test_such_a_fault_ends_if_its_trial_loses_nothing(void **state)
 {
 	(void)state;
@@ -403,6 +417,7 @@ int main(void)
 		cmocka_unit_test(test_a_few_small_replies_do_not_end_the_fault),
 		cmocka_unit_test(test_a_standby_that_delivers_its_replies_confirms_the_fault),
 		cmocka_unit_test(test_a_loss_of_few_large_segments_lasts_until_one_passes),
+		cmocka_unit_test(test_four_lost_requests_suffice_without_the_served_share),
 		cmocka_unit_test(test_such_a_fault_ends_if_its_trial_loses_nothing),
 		cmocka_unit_test(
 			test_clients_with_narrow_lines_are_no_fault_while_large_replies_pass),
