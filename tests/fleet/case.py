@@ -26,6 +26,7 @@ CLIENTS = 8
 WARM_S = 4
 # A new one-way service is compared with its other candidates for up to 24 s.
 COMPARED_S = 30
+FULL_S = 30  # service_full lasts so long after the last refusal.
 SURVEYED_HOSTS = range(100, 160)
 DISTANT_HOSTS = range(250, 254)
 NEW_MACHINES = "ephemeral-replaced|ephemeral-vanished"
@@ -97,6 +98,12 @@ class Case:
             raise Failure(f"the service does not work before the fault: {path}")
         flows = self.streams[0].between(began)
         self.served = collections.Counter(result.server for result in flows)
+        # After the machine has stalled, a node stays degraded for a while.
+        self.began_degraded = self.lab.loop.stalled and any(
+            problem["id"] == "node_degraded"
+            for sample in self.lab.observer.since(began)
+            for problem in sample.problems
+        )
         self._survey()
 
     def _leave_distant_flows(self):
@@ -264,7 +271,8 @@ class Case:
                 backend.ending.append([self.began, self.repaired])
         for stream in self.streams:
             stream.is_paused = False
-        if not wait_until(lambda: not self._unrecovered(), pause_s=1):
+        wait_s = WAIT_S + FULL_S * self.has("max-conns=4")
+        if not wait_until(lambda: not self._unrecovered(), wait_s, pause_s=1):
             self.errors += [("recovery", text) for text in self._unrecovered()]
         for client in self.streams + self.holders:
             client.is_running = False
@@ -292,6 +300,9 @@ class Case:
                 # Another region is busy only while a node at home is slow.
                 is_spilled = self.has("spill=80 near!=0 dial=default")
                 if is_spilled and backend.node.region != HOME:
+                    continue
+                # Likewise, an edge with its own backend sent flows elsewhere.
+                if self.began_degraded and self.has("local=prefer"):
                     continue
                 if was_busy and backend.role != "standby" and backend.name not in used:
                     texts.append(f"{backend.name} gets no clients")

@@ -440,7 +440,8 @@ class Oracle:
             return
         # When the machine stalls, replies really are slower, and nodes really degraded.
         is_plain = self.has("overflow=default spill=default")
-        if case.lab.loop.stalled > case.began and not is_plain:
+        has_stalled = case.lab.loop.stalled > case.began or case.began_degraded
+        if has_stalled and not is_plain:
             case.lab.totals["checks of locality that a stalled machine prevented"] += 1
             return
         if case.fault.script and not self.has("near=2|3 spill=default app=long"):
