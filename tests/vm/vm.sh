@@ -149,7 +149,7 @@ for ((n = 1; ; n++)); do
 	[ $SECONDS -lt $end ] && boot $((end - SECONDS)) && ok=1
 	[ ! -e "$share/rc" ] || break
 	[ $SECONDS -lt $end ] || broken 124 "not done within $seconds s"
-	if grep -q 'Kernel panic' "$run/console"; then broken 125 'the kernel fell over'; fi
+	if grep -q 'Kernel panic' "$run/console"; then broken 125 "the kernel fell over: $(grep -m 1 -o 'Kernel panic.*' "$run/console")"; fi
 	if [ $ok -eq 0 ] || [ ! -e "$share/up" ]; then broken 125 'the machine did not come up'; fi
 	[ $init = systemd ] || broken 125 'the machine went down before the command had ended'
 done
