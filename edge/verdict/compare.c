@@ -220,17 +220,30 @@ static struct verdict_share judge_successor(const struct verdict_port *p, struct
 	return verdict_share_is_proven(&s, false) ? s : own;
 }
 
-static struct verdict_share judge_share(const struct verdict_port *p, uint64_t now_ms)
+/* Pinned clients stay with their new backend, even if their former one returns at once. */
+static float recall_legacy(struct verdict_port *p, uint64_t now_ms)
+{
+	struct verdict_comparison *c = &p->comparison;
+
+	if (!p->sibling.legacy)
+		return p->is_pinned && now_ms < c->legacy_until_ms ? c->legacy : 0;
+	if (now_ms >= c->legacy_until_ms + VERDICT_HEIR_MS)
+		c->legacy_until_ms = now_ms + VERDICT_HEIR_MS;
+	c->legacy = p->sibling.legacy;
+	return c->legacy;
+}
+
+static struct verdict_share judge_share(const struct verdict_port *p, float legacy, uint64_t now_ms)
 {
 	struct verdict_share s;
 
 	if (p->fault)
 		return verdict_history_retry(p->history, retry_share(p), &p->proof, now_ms);
-	s = verdict_history_inherit(p->history, p->sibling.legacy, now_ms);
+	s = verdict_history_inherit(p->history, legacy, now_ms);
 	if (s.shortfall)
 		return s;
-	s = verdict_history_judge(p->history, p->sibling.legacy, 1, now_ms);
-	s.is_inherited = p->sibling.legacy && s.has_fallen && s.is_loss && s.is_witnessed;
+	s = verdict_history_judge(p->history, legacy, 1, now_ms);
+	s.is_inherited = legacy && s.has_fallen && s.is_loss && s.is_witnessed;
 	return p->sibling.left_share ? judge_successor(p, s, now_ms) : s;
 }
 
@@ -250,7 +263,7 @@ void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 {
 	struct verdict_comparison *c = &p->comparison;
 
-	p->share = judge_share(p, now_ms);
+	p->share = judge_share(p, recall_legacy(p, now_ms), now_ms);
 	if (p->sibling.is_selecting)
 		c->selected_ms = now_ms;
 	p->past.was_diluted |= p->share.has_fallen && !p->share.is_loss;

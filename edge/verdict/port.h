@@ -135,9 +135,11 @@ struct verdict_port {
 		uint64_t level_ms;     /* when the siblings last had no better share */
 		uint64_t alike_ms; /* when all siblings last did no better than the faulty port */
 		uint64_t better_until_ms; /* a sibling counts as better until then */
-		bool is_yielding;	  /* it has asked for a candidate */
-		uint8_t yield_pct;	  /* of its flows */
-		uint32_t alike_count;	  /* their number */
+		uint64_t legacy_until_ms;
+		float legacy;	      /* the latest of a sibling */
+		bool is_yielding;     /* it has asked for a candidate */
+		uint8_t yield_pct;    /* of its flows */
+		uint32_t alike_count; /* their number */
 	} comparison;
 	struct verdict_silence {
 		uint64_t since_ms, asked_ms;

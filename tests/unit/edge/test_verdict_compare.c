@@ -20,6 +20,27 @@ static void test_the_flows_of_a_failed_sibling_do_not_count_as_added_junk(void *
 	assert_true(verdict_falls_short(&port));
 }
 
+static void test_pinned_clients_of_a_sibling_that_has_restarted_are_no_added_junk(void **state)
+{
+	const struct verdict_flows more = {.counts.asked = 10, .witnesses = 10, .is_usual = true};
+
+	(void)state;
+	for (int is_pinned = 0; is_pinned < 2; is_pinned++) {
+		begin(UDP);
+		port.is_pinned = is_pinned;
+		for (unsigned ms = 0; ms < 10000; ms += STEP_MS)
+			serve(0);
+		port.sibling.legacy = 1;
+		verdict_compare(&port, now_ms);
+		port.sibling.legacy = 0;
+		for (unsigned ms = 0; ms < 4000; ms += STEP_MS)
+			verdict_history_add(&history, &more, now_ms += STEP_MS);
+		verdict_compare(&port, now_ms);
+		assert_int_equal(port.share.has_more_flows, !is_pinned);
+		assert_int_equal(port.share.is_inherited, is_pinned);
+	}
+}
+
 static void test_a_one_way_port_awaits_no_client_from_a_faulty_sibling(void **state)
 {
 	const struct verdict_finding blocked = {.fault = FAULT_BLOCKED};
@@ -258,6 +279,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_a_one_way_port_awaits_no_client_from_a_faulty_sibling),
+		cmocka_unit_test(
+			test_pinned_clients_of_a_sibling_that_has_restarted_are_no_added_junk),
 		cmocka_unit_test(test_the_flows_of_a_failed_sibling_do_not_count_as_added_junk),
 		cmocka_unit_test(
 			test_a_brief_past_without_long_polls_does_not_shield_a_silent_heir),
