@@ -55,6 +55,13 @@ udp_ask() { # SPACE ADDRESS PORT: sends stdin, prints the answer
 udp_whoami() { # SPACE ADDRESS PORT
 	printf whoami | udp_ask "$@"
 }
+# Each ping gets its own program, because after its last request `ping -c N` waits only for one interval or two round trips.
+answers_all_pings() { # SPACE COUNT OPTION... ADDRESS
+	local i out
+	for ((i = 1; i <= $2; i++)); do
+		out=$(lab_in "$1" ping -n -c 1 -W $((3 * ${LAB_SLOW:-1})) "${@:3}" 2>&1) || { echo "ping $i of $2: $out"; return 1; }
+	done
+}
 # Every backend known to NODE is passing, and there are COUNT of them.
 passing() { # NODE COUNT
 	is "$(lab_ctl "$1" --json backend list | jq '[.backends[]|select(.health=="passing")]|length')" "$2"

@@ -142,7 +142,7 @@ wireguard() { # VIP
 	lab_wait 'a ping through it' 10 lab_in c ping -c 1 -W 1 10.66.0.1 || return 1
 	# The first that is as large as it may be teaches the client what the path takes; then its stack cuts them.
 	lab_wait 'a large ping' 10 lab_in c ping -c 1 -W 1 -M do -s 1392 10.66.0.1 || return 1
-	lab_in c ping -q -c 20 -i 0.02 -W 1 -M do -s 1392 10.66.0.1 | grep ' 0% packet loss'
+	answers_all_pings c 20 -M 'do' -s 1392 10.66.0.1
 }
 sees_client() { lab_in fra-2 wg show "$WS" endpoints | grep -F "$1"; }
 wireguard_download() { # through the tunnel in the tunnel

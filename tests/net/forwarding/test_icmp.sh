@@ -91,7 +91,7 @@ forget() {
 first_ping() { lab_in c ping -n -q -c 1 -W 1 "$1"; }
 ok 'the VIPs are in force' lab_wait 'the first answers' 10 eval 'first_ping $V4.8 && first_ping $V6:8'
 pings() { # SPACE ADDRESS BYTES
-	lab_in "$1" ping -n -q -c 5 -i 0.02 -W 2 -s "$3" -M 'do' "$2" | grep -q ' 5 received'
+	answers_all_pings "$1" 5 -s "$3" -M 'do' "$2"
 }
 ok 'ping, IPv4' pings c $V4.1 56
 ok 'ping, IPv6' pings c $V6:1 56

@@ -341,7 +341,7 @@ tell 4 3 $vip6
 # ---- death and adoption
 before=$(ids)
 ip -n "$peer" addr add 192.0.2.3/24 dev eth0
-in_peer ping -i 0.002 -c 2000 -W 2 192.0.2.2 >"$dir/ping" &
+in_peer ping -i 0.002 -c 2000 -W 2 192.0.2.2 >/dev/null &
 pinging=$!
 host_before=$(hosts_map)
 beat 0 # the routes become stale after 30 s, which a busy machine may need to get here
@@ -360,7 +360,8 @@ check "  and adopts the maps" logged 'maps=adopted'
 check "  map ids and the XDP link's id are the same" test "$before" = "$(ids)" -a -n "$before"
 check "  and the host's facts" test "$host_before" = "$(hosts_map)" -a -n "$host_before"
 wait $pinging
-check "  meanwhile not one packet is lost" contains ' 2000 received' cat "$dir/ping"
+# ping does not wait for its last replies, so the kernel's count decides.
+check "  meanwhile not one packet is lost" lab_wait it 5 contains '^IcmpInEchoReps  *2000 ' in_peer nstat -asz IcmpInEchoReps
 has_one_stage_array() { [ "$(find "$pin" -name 'dp_stages-*' | wc -l)" = 1 ]; }
 check "  the stages of the previous load are removed" lab_wait it 15 has_one_stage_array
 check "  one program each, not two" test "$(hook_prog pub0 ingress 2>/dev/null | grep -c dp_tc_pub_in)" = 1
