@@ -99,10 +99,14 @@ static __always_inline void dp_sweep_rev(struct dp_work *w, struct dp_room *room
 __noinline int dp_sweep_count(void)
 {
 	struct dp_work *w = dp_work_get();
-	struct dp_flow_rev *r = w ? dp_rev_find(&w->rev_key, 0) : 0;
+	__u32 is_assured = 0;
+	struct dp_flow_rev *r = w ? dp_rev_find(&w->rev_key, &is_assured) : 0;
 
-	if (!r || !dp_has_limit(dp_local_get(r->slot)) || !dp_limit_covers(&w->rev_key, r->state) ||
-	    !dp_rev_is_open(r, w->rev_key.l4_proto))
+	if (!r || !dp_has_limit(dp_local_get(r->slot)) || !dp_limit_covers(&w->rev_key, r->state))
+		return 0;
+	/* A connection stays unassured if the tables are full. No sweep then looks for its socket. */
+	if (!dp_rev_is_open(r, w->rev_key.l4_proto,
+			    is_assured || w->rev_key.l4_proto != IPPROTO_TCP))
 		return 0;
 	dp_limit_take(r->slot, 1);
 	return 1;

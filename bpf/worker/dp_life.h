@@ -124,13 +124,14 @@ static __always_inline int dp_rev_is_stale(const struct dp_flow_rev *r, __u32 l4
 	return (r->state & DP_FLOW_CLOSING) && dp_ago_s(r->seen_s) > DP_IDLE_TCP_CLOSING_S;
 }
 
-static __always_inline int dp_rev_is_open(const struct dp_flow_rev *r, __u32 l4_proto)
+static __always_inline int dp_rev_is_open(const struct dp_flow_rev *r, __u32 l4_proto,
+					  __u32 is_assured)
 {
 	const struct dp_local *l = dp_local_get(r->slot);
 	const struct dp_svc *svc = dp_slot_serves(l, r->use_count) ? dp_svc_get(l->svc_idx) : 0;
 	int is_tcp = l4_proto == IPPROTO_TCP;
 
-	return svc && dp_flow_is_open(is_tcp, r->state, 1, dp_ago_s(r->seen_s),
+	return svc && dp_flow_is_open(is_tcp, r->state, is_assured, dp_ago_s(r->seen_s),
 				      is_tcp ? svc->tcp_idle_s : svc->udp_idle_s);
 }
 

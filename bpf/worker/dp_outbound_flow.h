@@ -201,7 +201,7 @@ static __always_inline int dp_outbound_yields(struct __sk_buff *skb, const struc
 {
 	__u32 found = dp_socket_state(skb, &w->rev_key, &w->rev, 0);
 
-	return found ? found == DP_FLOW_LAPSED : !dp_rev_is_open(&w->rev, w->rev_key.l4_proto);
+	return found ? found == DP_FLOW_LAPSED : !dp_rev_is_open(&w->rev, w->rev_key.l4_proto, 1);
 }
 
 /* Tries to begin the flow of dp_work.pkt from one port of the block. Returns 1 on success.

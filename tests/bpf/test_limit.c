@@ -307,6 +307,30 @@ static void test_backend_when_it_gives_up_retransmitting_then_its_place_returns(
 	}
 }
 
+static void test_connection_when_never_assured_and_silent_then_its_place_returns(void **state)
+{
+	FOR_TCP(c)
+	{
+		struct dp_room usual, full;
+		uint32_t zero = 0;
+
+		start(state, c, 1, 0);
+		half_open(c, 3000);
+		assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_room"), &zero, &usual), 0);
+		full = usual;
+		full.held = (int32_t)full.entries;
+		bf_put_many(b, "dp_room", &zero, &full, 1);
+		client_sends(c, 3000, ACK, true);
+		bf_put_many(b, "dp_room", &zero, &usual, 1);
+		assert_int_equal(bf_table_count(bf_map(b, "dp_rev")), 0);
+		sweep();
+		assert_int_equal(places(c), 1);
+		pass_time(b, DP_OPEN_UNASSURED_S + 2);
+		sweep();
+		assert_int_equal(places(c), 0);
+	}
+}
+
 static void test_quic_when_its_client_migrates_then_no_limit_refuses_it(void **state)
 {
 	static const uint8_t initial[200] = {0xc0}, short_header[200] = {0x40};
@@ -402,6 +426,8 @@ int main(void)
 			test_reset_when_a_reply_crosses_it_then_only_the_client_regains_the_place),
 		cmocka_unit_test(
 			test_backend_when_it_gives_up_retransmitting_then_its_place_returns),
+		cmocka_unit_test(
+			test_connection_when_never_assured_and_silent_then_its_place_returns),
 		cmocka_unit_test(test_quic_when_its_client_migrates_then_no_limit_refuses_it),
 		cmocka_unit_test(test_places_when_random_events_then_as_the_model),
 	};
