@@ -564,9 +564,12 @@ struct verdict_finding verdict_examine(const struct verdict_port *p, const struc
 	bool is_shortfall = has_proven_shortfall(p, x) ||
 			    (found.fault == FAULT_STALLED && verdict_serves_no_connection(p));
 	bool is_partial = p->proof.share || (is_shortfall && p->share.served);
-	bool is_by_kernel = found.is_certain || (x->route && found.fault == x->route) ||
-			    (x->socket == VERDICT_SOCKET_FOUND && is_diverted(p, x, now_ms));
+	bool is_by_kernel;
 
+	found.is_diverted =
+		found.fault && x->socket == VERDICT_SOCKET_FOUND && is_diverted(p, x, now_ms);
+	is_by_kernel =
+		found.is_certain || found.is_diverted || (x->route && found.fault == x->route);
 	/* Where only some packets are lost, a probe passes or fails by chance. */
 	if (is_partial && !is_by_kernel && !fault_is_refusal(p->fault))
 		found = UNDECIDED;

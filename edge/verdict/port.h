@@ -46,6 +46,7 @@ struct verdict_finding {
 	bool is_undecided;  /* it lacked the traffic that would tell */
 	bool needs_clients; /* only clients can show that the fault is over */
 	bool is_certain;    /* the kernel has no socket for the port */
+	bool is_diverted;   /* the kernel has failed for seconds to reach a NAT rule's target */
 	bool is_shortfall;  /* the share of served flows has proved a fault already */
 	bool has_received;  /* the application's socket has got the requests */
 	bool is_prompt;	    /* and the application reads them as they come */

@@ -247,7 +247,7 @@ static bool is_convincing(const struct verdict_port *p, struct verdict_finding f
 
 	if (found.fault == p->fault || (fault_is_refusal(found.fault) && !found.needs_clients))
 		return true;
-	if (!p->fault && (found.is_shortfall || s->findings == FINDINGS_WEAK))
+	if (!p->fault && (found.is_shortfall || found.is_diverted || s->findings == FINDINGS_WEAK))
 		return true;
 	if (s->findings < 2 || found.fault != s->found)
 		return false;

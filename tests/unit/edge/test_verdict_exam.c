@@ -95,6 +95,28 @@ static void test_a_partial_shortfall_does_not_hide_where_replies_stop(void **sta
 	assert_int_equal(verdict_examine(&port, &sends, now_ms).fault, FAULT_NONE);
 }
 
+static void test_one_finding_ejects_a_port_whose_nat_rule_leads_to_a_missing_host(void **state)
+{
+	/* A rule without a socket may be a node port, whose other pods still work. */
+	const struct verdict_exam with_socket = {FOUND}, node_port = {ABSENT};
+
+	(void)state;
+	for (int has_socket = 0; has_socket < 2; has_socket++) {
+		const struct verdict_exam *exam = has_socket ? &with_socket : &node_port;
+		struct verdict_finding found;
+
+		begin(UDP);
+		port.past.visibility = has_socket ? VERDICT_VISIBLE : VERDICT_HIDDEN;
+		verdict_note_unreachable(&port, now_ms);
+		verdict_port_exam_begin(&port, now_ms);
+		port.round.sign[DP_SIGN_PROBE_SENT] = port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
+		found = verdict_examine(&port, exam, now_ms);
+		assert_int_equal(found.fault, FAULT_SILENT);
+		verdict_port_exam_end(&port, found, now_ms);
+		assert_int_equal(port.fault, has_socket ? FAULT_SILENT : FAULT_NONE);
+	}
+}
+
 static void test_one_briefly_queued_connection_does_not_disprove_an_allow_list(void **state)
 {
 	struct verdict_exam exam = {ARRIVES, .queued = 1};
@@ -506,6 +528,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_a_partial_shortfall_does_not_hide_where_replies_stop),
+		cmocka_unit_test(
+			test_one_finding_ejects_a_port_whose_nat_rule_leads_to_a_missing_host),
 		cmocka_unit_test(
 			test_one_briefly_queued_connection_does_not_disprove_an_allow_list),
 		cmocka_unit_test(
