@@ -44,6 +44,8 @@ add_node() { # NAME edge|worker|both
 	lab_in "$1" sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1
 	# Without a route, wireguard-go seeks a peer on the link. The waiting packets must not fill its socket, which blocks all peers.
 	lab_in "$1" sysctl -qw net.ipv4.neigh.eth0.unres_qlen_bytes=65536
+	# Each look at a container's sockets would otherwise walk the TCP table of the whole machine, which all nodes share.
+	lab_in "$1" sysctl -qwe net.ipv4.tcp_child_ehash_entries=1024
 	# A device drops all packets while it gets this qdisc, so no fault of one service may add it.
 	lab_in "$1" tc qdisc add dev eth0 clsact
 	[ "$2" != worker ] || LAB_PUBLIC[$1]=none

@@ -251,7 +251,8 @@ class Backend:
 
     def _add_container(self):
         space = self.mesh.namespace(self.words["id"])
-        run("ip", "netns", "add", space)
+        # The new namespace inherits the size of its TCP table from the node's.
+        run(*self.mesh.enter(self.node.name), "ip", "netns", "add", space)
         self.service.callback(run, "ip", "netns", "del", space)
         self.shell(
             "{node}",
