@@ -98,8 +98,8 @@ class Case:
             raise Failure(f"the service does not work before the fault: {path}")
         flows = self.streams[0].between(began)
         self.served = collections.Counter(result.server for result in flows)
-        # After the machine has stalled, a node stays degraded for a while.
-        self.began_degraded = self.lab.loop.stalled and any(
+        # edged counts the same delays as the clients, and then stays degraded a while.
+        self.began_degraded = self.lab.loop.lagged and any(
             problem["id"] == "node_degraded"
             for sample in self.lab.observer.since(began)
             for problem in sample.problems
