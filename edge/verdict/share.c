@@ -429,22 +429,32 @@ static bool explains_more(const struct verdict_share *wider, const struct verdic
 	return wider->evidence >= (wider->served && !s->served ? PARTIAL_MARGIN : 1) * s->evidence;
 }
 
-/* One burst is one event. Its unserved flows would look like added junk, and weaken the evidence of all flows around it. */
+/* One burst is one event. Its unserved flows would look like added junk, and weaken the evidence of all flows around it.
+ * A burst of real clients keeps its usual part of long polls, or the later flows would seem to fall short of it. */
 static void level_burst(struct verdict_history *h)
 {
 	size_t peak = 0;
-	float most = 1;
+	float most = 1, most_prompt = 1;
 
 	for (size_t i = 0; i < h->span_count; i++)
 		if (h->span[i].counts.asked > h->span[peak].counts.asked)
 			peak = i;
-	for (size_t i = 0; i < h->span_count; i++)
-		if (i + BURST_SPANS <= peak || i >= peak + BURST_SPANS)
-			most = MAX(most, h->span[i].counts.asked);
+	for (size_t i = 0; i < h->span_count; i++) {
+		const struct verdict_counts *c = &h->span[i].counts;
+
+		if (i + BURST_SPANS <= peak || i >= peak + BURST_SPANS) {
+			most = MAX(most, c->asked);
+			most_prompt = MAX(most_prompt, c->served - c->late);
+		}
+	}
 	if (peak < BURST_SPANS || h->span[peak].counts.asked <= BURST_FACTOR * most)
 		return;
-	for (struct verdict_span *s = h->span; s < h->span + h->span_count; s++)
-		s->counts.asked = MIN(s->counts.asked, MAX(most, s->counts.served));
+	for (size_t i = 0; i < h->span_count; i++) {
+		struct verdict_counts *c = &h->span[i].counts;
+		float usual = most * MAX((c->served - c->late) / most_prompt, 1);
+
+		c->asked = MIN(c->asked, MAX(usual, c->served));
+	}
 }
 
 static struct verdict_share judge_spans(const struct verdict_history *h, float legacy, float growth,

@@ -470,9 +470,34 @@ static void test_a_burst_at_the_start_of_a_hang_does_not_delay_its_report(void *
 	}
 }
 
+/* When its siblings are ejected, a standby gets the repeated SYNs of several seconds at once. */
+static void test_the_long_polls_of_a_first_burst_stay_in_the_past(void **state)
+{
+	const uint64_t begin_ms = 100000;
+
+	(void)state;
+	for (int burst = 60; burst <= 480; burst *= 2) {
+		struct verdict_history h = {0};
+
+		for (uint64_t ms = 0; ms < 10000; ms += 250) {
+			float flows = ms ? 10 : (float)burst;
+			struct verdict_flows f = {
+				.counts = {.asked = flows, .served = 0.7f * flows},
+				.witnesses = flows,
+				.is_usual = true,
+				.clients = {1, 1, 1}};
+
+			verdict_history_add(&h, &f, begin_ms + ms);
+			if (verdict_history_judge(&h, 0, 1, begin_ms + ms).has_fallen)
+				fail_msg("a fall at %lu ms after a burst of %d flows", ms, burst);
+		}
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_the_long_polls_of_a_first_burst_stay_in_the_past),
 		cmocka_unit_test(test_a_burst_at_the_start_of_a_hang_does_not_delay_its_report),
 		cmocka_unit_test(test_clients_leave_failing_backends_within_10_s_in_every_layout),
 		cmocka_unit_test(test_clients_leave_a_backend_that_has_no_past),
