@@ -302,7 +302,7 @@ fault(
     nft(APP, "egress device eth0", f"{REPLY} {LARGE} drop", "netdev"),
     needs="protocol=tcp place=container",
     **IN_PARTS,
-    **ENDS_LATE,
+    ends_after_s=8,  # A client is silent at once if a small packet has acknowledged it.
 )
 fault(
     "output-changes-port",
