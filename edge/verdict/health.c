@@ -39,7 +39,9 @@ static enum verdict_stay stay_of(const struct verdict_facts *f, uint64_t now_ms)
 {
 	const struct verdict_siblings *s = &f->siblings;
 	const struct verdict_port *p = f->port;
-	bool is_examined = p->is_confirmed || p->silence.found;
+	bool is_on_trial = verdict_port_trial_pct(p, now_ms) != 0;
+	/* An ejected port gets no flows, so its examinations may have found nothing before its trial. */
+	bool is_examined = p->is_confirmed || p->silence.found || is_on_trial;
 
 	if (!s->usable && !(f->is_out && s->are_unheard))
 		return VERDICT_STAY_LAST;
@@ -47,7 +49,7 @@ static enum verdict_stay stay_of(const struct verdict_facts *f, uint64_t now_ms)
 		return VERDICT_STAY_ALIKE;
 	if (!f->is_out && !is_within_limit(f, is_examined ? 100 : MODEL_EJECT_PCT))
 		return VERDICT_STAY_LIMIT;
-	return verdict_port_trial_pct(p, now_ms) ? VERDICT_STAY_TRIAL : VERDICT_STAY_NOT;
+	return is_on_trial ? VERDICT_STAY_TRIAL : VERDICT_STAY_NOT;
 }
 
 struct verdict verdict_health(const struct verdict_facts *f, uint64_t now_ms)

@@ -100,6 +100,11 @@ static const struct {
 	 FAULT_MUTE,
 	 VERDICT_STAY_TRIAL,
 	 {PORT(.fault = FAULT_MUTE, .trial_ms = NOW_MS), SIBLING, .is_out = true}},
+	{"siblings are ejected during its trial",
+	 IN,
+	 FAULT_CLOSED,
+	 VERDICT_STAY_TRIAL,
+	 {PORT(.fault = FAULT_CLOSED, .trial_ms = NOW_MS), TWO_OF_FOUR_OUT}},
 };
 
 static void test_health_follows_from_the_facts(void **state)
