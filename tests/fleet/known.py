@@ -45,6 +45,19 @@ def awaits_old_edge(case):
     )
 
 
+def leaves_heir_without_example(case):
+    """The only backend that has replied is removed from an edge of the last release.
+
+    That edge never said that its backend replies, and sends no flow to a candidate.
+    """
+    removed = [b for b, fault in case.victims.items() if fault.name == "remove"]
+    return (
+        EDGE in case.mesh.old
+        and case.has("second=app-mute local=prefer")
+        and any(b.node.name == EDGE for b in removed)
+    )
+
+
 # No change can fix these. Each applies only to a node that runs the last release.
 OF_LAST_RELEASE = [
     Known(
@@ -103,6 +116,11 @@ OF_LAST_RELEASE = [
         lambda case: EDGE in case.mesh.old
         and case.has("clients=one")
         and case.has("fault=edge-dead-gateway|edge-route-blackhole|edge-egress-tc"),
+    ),
+    Known(
+        "an edge of the last release cannot show a mute heir that replies are due",
+        "promise 15: .* names no hop instead of application|promise 17: ",
+        leaves_heir_without_example,
     ),
 ]
 OF_THIS_RELEASE = [
