@@ -125,7 +125,7 @@ static __always_inline int dp_rev_is_stale(const struct dp_flow_rev *r, __u32 l4
 }
 
 static __always_inline int dp_rev_is_open(const struct dp_flow_rev *r, __u32 l4_proto,
-					  __u32 is_assured)
+					  int is_assured)
 {
 	const struct dp_local *l = dp_local_get(r->slot);
 	const struct dp_svc *svc = dp_slot_serves(l, r->use_count) ? dp_svc_get(l->svc_idx) : 0;
