@@ -84,7 +84,7 @@
 	X("eject", eject_pct, POLICY_PERCENT, "50", 0, 0, \
 	  "limit on the share of backends that are taken out for refusing clients", FAILURES, \
 	  "At most this percentage of the backends is ejected for [failed client traffic](../design/failure-handling.md#outcomes) " \
-	  "without a failed health check. The default applies only until a missing socket or an examination confirms the fault. " \
+	  "without a failed health check. The default applies only until a missing socket or an examination confirms the fault, or its trial begins. " \
 	  "`eject=1` prevents ejection in a service with fewer than 100 backends.") \
 	X("spill", spill_pct, POLICY_PERCENT, "off", 0, 0, \
 	  "also use the next region if a smaller share of this region's backends is usable", CHOICE, \
