@@ -258,11 +258,12 @@ static bool judge_large_loss(struct verdict_delivery *d, struct verdict_port *p,
 		return false;
 	if (!is_dropped_here(w, way) && verdict_narrow_excuse(n, &loss))
 		return true;
-	if ((is_dropped_here(w, way) || verdict_port_is_usual_client(p, &w->connection.client)) &&
-	    verdict_narrow_lose(n, &loss, p->history) &&
+	if (!is_dropped_here(w, way) && !verdict_port_is_usual_client(p, &w->connection.client))
+		return false;
+	if (verdict_narrow_lose(n, &loss, p->history) &&
 	    (way == DP_WAY_REQUEST || are_small_replies_passing(w, n)))
 		verdict_port_convict_narrow(p, narrow_fault[way], now_ms);
-	return false;
+	return !p->fault && !is_dropped_here(w, way) && verdict_tags_bit(&n->strays, loss.client);
 }
 
 /* ---- one step */
@@ -299,6 +300,9 @@ static struct ended follow_watches(struct verdict_delivery *d, struct verdict_po
 		/* The path works, so a loss of this sample would be the client's own. */
 		if (verdict_narrow_has_passed(&d->narrowing[DP_WAY_REPLY], w->began_ms))
 			release(w, p, &e);
+		if (outcome == DELIVERED)
+			verdict_tags_remove(&d->narrowing[DP_WAY_REPLY].strays,
+					    verdict_client_tag(&w->connection.client));
 		if (outcome == UNDECIDED) {
 			d->watch[kept++] = *w;
 		} else if (outcome == REQUEST_LOST) {
@@ -329,6 +333,9 @@ uint32_t verdict_delivery_step(struct verdict_delivery *d, struct verdict_port *
 	note_passed(d, p, s, now_ms);
 	/* The watches come before the samples, so that a loss holds the flows of this observation too. */
 	e = follow_watches(d, p, s, t, now_ms);
+	if ((t->was_full || t->has_turned_away) && !p->fault &&
+	    verdict_narrow_turn_away(&d->narrowing[DP_WAY_REPLY], p->history, now_ms))
+		verdict_port_convict_narrow(p, FAULT_UNDELIVERED, now_ms);
 	take_snapshot(d, p, s, now_ms);
 	take_samples(d, p, s, t, now_ms);
 	add_flows(t, &e.delivered, 1);

@@ -8,6 +8,8 @@
 #define RECENT_MS 2000u
 #define LASTING_MS 2000u    /* between the first and the last loss of a proof */
 #define RUN_PAUSE_MS 60000u /* outlasts the wait for a trial */
+#define UNSAMPLED_MS 500u   /* a burst of flows may go on for so long after its last sample */
+#define FULL_MS 4000u	    /* a queue of slow clients moves within this time */
 #define PROOF_EVIDENCE 10
 #define STRAY_MIN 0.08f /* a proof then takes four losses */
 #define STRAY_MAX 0.7f	/* and 29 */
@@ -28,8 +30,17 @@ static bool is_beyond_chance(const struct verdict_narrowing *n)
 {
 	float chance = fminf(fmaxf(n->stray_share, STRAY_MIN), STRAY_MAX);
 
-	return (float)n->run.count * -logf(chance) >= PROOF_EVIDENCE &&
-	       n->run.last.sent_ms >= n->run.first.sent_ms + LASTING_MS;
+	return n->run.fills_limit || ((float)n->run.count * -logf(chance) >= PROOF_EVIDENCE &&
+				      n->run.last.sent_ms >= n->run.first.sent_ms + LASTING_MS);
+}
+
+static bool is_proof(const struct verdict_narrowing *n, const struct verdict_history *h)
+{
+	const struct verdict_run *r = &n->run;
+	bool has_other_clients =
+		verdict_history_other_served_ms(h, r->last.client) > r->first.sent_ms;
+
+	return is_beyond_chance(n) && (r->has_several_clients || !has_other_clients);
 }
 
 bool verdict_narrow_pass(struct verdict_narrowing *n, uint16_t bytes, uint64_t now_ms)
@@ -46,6 +57,9 @@ bool verdict_narrow_pass(struct verdict_narrowing *n, uint16_t bytes, uint64_t n
 	was_narrow = is_beyond_chance(n);
 	for (uint32_t i = 0; !was_narrow && i < n->run.count; i++)
 		count_stray(n);
+	for (size_t i = 0; !was_narrow && i < VERDICT_TAGS && n->losers.tag[i]; i++)
+		(void)verdict_tags_add(&n->strays, n->losers.tag[i]);
+	n->losers = (struct verdict_tags){0};
 	n->stray_share -= n->stray_share / STRAY_FALL;
 	n->run = (struct verdict_run){0};
 	return was_narrow;
@@ -59,6 +73,7 @@ bool verdict_narrow_has_passed(const struct verdict_narrowing *n, uint64_t since
 
 bool verdict_narrow_excuse(struct verdict_narrowing *n, const struct verdict_loss *loss)
 {
+	(void)verdict_tags_add(&n->losers, loss->client);
 	if (!covers(n->passed_bytes, loss->bytes) || !verdict_narrow_has_passed(n, loss->sent_ms))
 		return false;
 	count_stray(n);
@@ -69,7 +84,6 @@ bool verdict_narrow_lose(struct verdict_narrowing *n, const struct verdict_loss 
 			 const struct verdict_history *h)
 {
 	struct verdict_run *r = &n->run;
-	bool has_other_clients;
 
 	if (!r->count || loss->sent_ms > r->last.sent_ms + RUN_PAUSE_MS)
 		*r = (struct verdict_run){.first = *loss, .bytes = loss->bytes};
@@ -79,6 +93,18 @@ bool verdict_narrow_lose(struct verdict_narrowing *n, const struct verdict_loss 
 	r->last = *loss;
 	r->bytes = MIN(r->bytes, loss->bytes);
 	r->has_several_clients |= loss->client != r->first.client;
-	has_other_clients = verdict_history_other_served_ms(h, loss->client) > r->first.sent_ms;
-	return is_beyond_chance(n) && (r->has_several_clients || !has_other_clients);
+	return is_proof(n, h);
+}
+
+bool verdict_narrow_turn_away(struct verdict_narrowing *n, const struct verdict_history *h,
+			      uint64_t now_ms)
+{
+	struct verdict_run *r = &n->run;
+
+	/* A single connection may have lost its client. */
+	if (r->count < 2 || h->served_ms > r->last.sent_ms + UNSAMPLED_MS ||
+	    now_ms < r->first.sent_ms + FULL_MS || now_ms > r->last.sent_ms + RUN_PAUSE_MS)
+		return false;
+	r->fills_limit = true;
+	return is_proof(n, h);
 }

@@ -21,14 +21,17 @@ struct verdict_loss {
 struct verdict_narrowing {
 	uint64_t passed_ms; /* when a large segment was last acknowledged */
 	uint16_t passed_bytes, passed_bytes_max;
-	float stray_share; /* of recent large segments were lost while others passed */
+	float stray_share;	    /* of recent large segments were lost while others passed */
+	struct verdict_tags strays; /* the clients that have lost them */
+	struct verdict_tags losers; /* the clients that have lost one since the last pass */
 	struct verdict_run {
 		struct verdict_loss first, last;
 		struct verdict_tags connections;
 		uint32_t count;
 		uint16_t bytes; /* the smallest that was lost */
 		bool has_several_clients;
-	} run; /* of losses */
+		bool fills_limit; /* its connections keep further ones from the backend */
+	} run;			  /* of losses */
 };
 
 /* A large segment has been acknowledged. Returns whether that ends a run which had enough losses for a proof. */
@@ -39,5 +42,8 @@ bool verdict_narrow_excuse(struct verdict_narrowing *n, const struct verdict_los
 /* Adds a loss to the run. Returns whether it is a new one, and the run proves a narrow path. */
 bool verdict_narrow_lose(struct verdict_narrowing *n, const struct verdict_loss *loss,
 			 const struct verdict_history *h);
+/* A connection limit has just kept a client away. Returns whether the run explains that, and so proves a narrow path. */
+bool verdict_narrow_turn_away(struct verdict_narrowing *n, const struct verdict_history *h,
+			      uint64_t now_ms);
 
 #endif

@@ -49,6 +49,7 @@ static struct {
 	uint64_t now_ms, exam_end_ms, narrowed_ms;
 	unsigned looks, unserved;
 	bool is_request_uncounted;
+	bool is_full; /* a limit turns a client away in each tick */
 } w;
 
 static struct ip_addr address(unsigned client)
@@ -131,7 +132,7 @@ static unsigned play(unsigned duration_ms, struct stream first, struct stream se
 	for (unsigned ms = 0; ms < duration_ms; ms += TICK_MS) {
 		struct verdict_samples samples = {
 			.narrowed_ms = w.narrowed_ms, .pause_ms = 125, .look = look};
-		struct verdict_traffic t = {.asked_bytes = REQUEST_BYTES};
+		struct verdict_traffic t = {.asked_bytes = REQUEST_BYTES, .was_full = w.is_full};
 		const struct stream streams[] = {first, second};
 
 		w.now_ms += TICK_MS;
@@ -343,6 +344,46 @@ static void test_clients_with_narrow_lines_are_no_fault_while_large_replies_pass
 	}
 }
 
+static void test_a_run_of_clients_with_known_narrow_lines_is_no_fault(void **state)
+{
+	const struct stream good = {PASSES, 1000, USUAL}, narrow = {LOSES_BODY, 1000, STRANGER};
+	unsigned faulty = 0;
+
+	(void)state;
+	begin(1000);
+	play(8000, (struct stream){ARRIVES, 1000, STRANGER}, (struct stream){0});
+	for (int i = 0; i < 24; i++) {
+		faulty += play(1000, narrow, (struct stream){0});
+		faulty += play(2000, good, (struct stream){0});
+	}
+	faulty += play(8000, narrow, (struct stream){0});
+	assert_int_equal(faulty + play(3000, good, (struct stream){0}), 0);
+}
+
+static void test_lost_replies_that_hold_all_places_are_a_fault_until_one_passes(void **state)
+{
+	(void)state;
+	for (unsigned lost = 0; lost <= 4; lost++) {
+		begin(250);
+		play_clients(lost * 250, LOSES_BODY, 250);
+		w.is_full = true;
+		play_clients(5000, ARRIVES, 0);
+		assert_int_equal(w.port.fault, lost > 1 ? FAULT_UNDELIVERED : FAULT_NONE);
+		w.is_full = false;
+		assert_int_equal(play_clients(1000, PASSES, 1000), 0);
+	}
+}
+
+static void test_lost_replies_do_not_explain_a_limit_that_later_flows_have_reached(void **state)
+{
+	(void)state;
+	begin(250);
+	play_clients(500, LOSES_BODY, 250);
+	play_clients(2000, ARRIVES, 250);
+	w.is_full = true;
+	assert_int_equal(play_clients(10000, ARRIVES, 0), 0);
+}
+
 static void test_one_client_that_loses_large_replies_counts_only_if_it_is_alone(void **state)
 {
 	const struct stream lost = {LOSES_BODY, 950, LONE};
@@ -423,6 +464,11 @@ int main(void)
 			test_clients_with_narrow_lines_are_no_fault_while_large_replies_pass),
 		cmocka_unit_test(
 			test_one_client_that_loses_large_replies_counts_only_if_it_is_alone),
+		cmocka_unit_test(test_a_run_of_clients_with_known_narrow_lines_is_no_fault),
+		cmocka_unit_test(
+			test_lost_replies_that_hold_all_places_are_a_fault_until_one_passes),
+		cmocka_unit_test(
+			test_lost_replies_do_not_explain_a_limit_that_later_flows_have_reached),
 		cmocka_unit_test(test_lost_small_writes_do_not_add_up_to_a_large_segment),
 		cmocka_unit_test(test_replies_that_a_narrow_tunnel_has_lost_are_no_fault),
 		cmocka_unit_test(test_old_connections_do_not_take_the_samples_of_requests),
