@@ -112,7 +112,7 @@ static bool may_be_unused(const struct verdict_port *p)
 static bool have_regulars_paused(const struct verdict_port *p)
 {
 	return p->share.has_fallen && !p->sibling.legacy &&
-	       2 * p->past.newcomers < p->past.answers &&
+	       2 * p->past.newcomers < p->past.served &&
 	       p->history->asked_ms < p->history->served_ms + REGULARS_PAUSE_MS;
 }
 
@@ -468,6 +468,6 @@ bool verdict_has_alternative(const struct verdict_port *p, uint64_t now_ms)
 		return true;
 	/* The siblings of a one-way service never serve, so it suffices that they have no fault. */
 	if (!p->past.answered_ms && !p->proof.at_ms && !p->sibling.has_failed)
-		return verdict_port_has_worked(p);
+		return verdict_port_has_worked(p) || p->past.unreachable_ms;
 	return has_untried_sibling(p) && !were_alike;
 }

@@ -205,9 +205,20 @@ void verdict_note_guest_datagrams(struct verdict_port *p, uint64_t received, uin
 }
 
 /* Only "time exceeded" answers an arrival probe: a NAT rule takes the requests past the socket. */
-static bool is_forwarded(const struct verdict_port *p, const struct verdict_exam *x)
+static bool has_forwarded_probe(const struct verdict_port *p, const struct verdict_exam *x)
 {
 	return !x->is_answer_due && p->round.sign[DP_SIGN_PROBE_ANSWERED];
+}
+
+bool verdict_was_forwarded(const struct verdict_port *p)
+{
+	return p->past.forwarded_ms && p->examine_ms < p->past.forwarded_ms + UNREACHABLE_MS;
+}
+
+/* The kernel limits the rate of that error, so an earlier examination explains lost probes. */
+static bool is_forwarded(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	return has_forwarded_probe(p, x) || (verdict_was_forwarded(p) && !x->has_arrived);
 }
 
 /* That rule leads to a host that the kernel cannot find. */
@@ -300,8 +311,8 @@ static struct verdict_finding examine_udp(const struct verdict_port *p,
 	const uint32_t *sign = p->round.sign;
 	uint32_t sent = sign[DP_SIGN_REQUEST] + sign[DP_SIGN_PROBE_SENT];
 	bool is_found = x->socket == VERDICT_SOCKET_FOUND;
-	bool has_lost_probe =
-		sign[DP_SIGN_PROBE_SENT] && !sign[DP_SIGN_PROBE_ANSWERED] && !x->has_arrived;
+	bool has_lost_probe = sign[DP_SIGN_PROBE_SENT] && !sign[DP_SIGN_PROBE_ANSWERED] &&
+			      !x->has_arrived && !is_forwarded(p, x);
 	/* The first probe has the address of a known client. */
 	bool is_witnessed = has_unserved_witness(p, now_ms) || has_lost_probe;
 	bool can_see_arrival =
@@ -584,6 +595,7 @@ struct verdict_finding verdict_examine(const struct verdict_port *p, const struc
 	if (p->l4_proto == IPPROTO_UDP && x->socket == VERDICT_SOCKET_FOUND &&
 	    p->round.sign[DP_SIGN_OPENED])
 		found.stop = udp_stop(p, x);
+	found.is_forwarded = has_forwarded_probe(p, x);
 	found.is_shortfall = is_shortfall;
 	found.has_received = !found.fault && p->silence.requests &&
 			     (x->socket == VERDICT_SOCKET_FOUND || is_check_answered(p, x));

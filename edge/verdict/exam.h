@@ -50,6 +50,8 @@ void verdict_note_guest_datagrams(struct verdict_port *p, uint64_t received, uin
 /* The port has just refused this client. Of the facts, only those of the first group are needed. */
 struct verdict_finding verdict_refusal(const struct verdict_port *p, const struct verdict_exam *x,
 				       const struct ip_addr *client);
+/* Has a NAT rule taken a probe past the socket shortly before the present examination? */
+bool verdict_was_forwarded(const struct verdict_port *p);
 /* The kernel has just found no way for a request. True: an examination must begin now, because that evidence expires soon. */
 bool verdict_note_unreachable(struct verdict_port *p, uint64_t now_ms);
 

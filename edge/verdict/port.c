@@ -214,7 +214,8 @@ static bool ends_fault(const struct verdict_port *p, const struct verdict_traffi
 static void note_answers(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
 {
 	if (now_ms - p->past.answered_ms > PAUSE_MS)
-		p->past.answers = p->past.newcomers = 0;
+		p->past.answers = p->past.served = p->past.newcomers = 0;
+	p->past.served += t->tally[DP_TALLY_SERVED] && p->past.served < DIALOGUE_ANSWERS;
 	p->past.answered_ms = now_ms;
 	if (t->sign[DP_SIGN_ACCEPTED]) {
 		p->past.accepted_ms = now_ms;
@@ -500,6 +501,20 @@ static bool is_flow_overdue(const struct verdict_port *p, uint64_t now_ms)
 {
 	return p->past.has_served_promptly && p->silence.has_new_flows && p->share.is_pending &&
 	       now_ms >= p->silence.since_ms + SUSPECT_MS;
+}
+
+void verdict_port_suspect(struct verdict_port *p)
+{
+	if (!p->fault && !p->silence.findings)
+		p->silence.findings = 1;
+}
+
+bool verdict_port_was_idle(const struct verdict_port *p, uint64_t now_ms)
+{
+	uint64_t used_ms = MAX(p->silence.asked_ms, MAX(p->past.requested_ms, p->past.answered_ms));
+
+	return now_ms > used_ms + VERDICT_PAUSE_MS ||
+	       (p->history && now_ms < p->history->asking_ms + VERDICT_RECENT_MS);
 }
 
 bool verdict_port_wants_exam(const struct verdict_port *p, uint64_t now_ms)

@@ -47,6 +47,7 @@ struct verdict_finding {
 	bool needs_clients; /* only clients can show that the fault is over */
 	bool is_certain;    /* the kernel has no socket for the port */
 	bool is_diverted;   /* the kernel has failed for seconds to reach a NAT rule's target */
+	bool is_forwarded;  /* a NAT rule has taken a probe past the socket */
 	bool is_shortfall;  /* the share of served flows has proved a fault already */
 	bool has_received;  /* the application's socket has got the requests */
 	bool is_prompt;	    /* and the application reads them as they come */
@@ -70,6 +71,7 @@ struct verdict_port {
 		uint64_t acked_ms; /* its kernel has responded to a segment other than a SYN */
 		uint64_t requested_ms, refused_ms, abandoned_ms, full_ms;
 		uint64_t unreachable_ms; /* the kernel has found no way for a request */
+		uint64_t forwarded_ms;	 /* of the latest finding with is_forwarded */
 		uint64_t accepted_ms;	 /* a new flow has got its first answer */
 		uint64_t unaccepted_ms;	 /* TCP: several new flows have got none */
 		float ignored_syns;	 /* since then */
@@ -80,6 +82,7 @@ struct verdict_port {
 		/* The latest two of each kind in verdict_traffic, newest first. */
 		uint64_t lost_request_ms[2], lost_reply_ms[2];
 		uint32_t answers;   /* observations with an answer, since the last long pause */
+		uint32_t served;    /* observations with a served flow, likewise */
 		uint32_t newcomers; /* served clients that were not known, likewise */
 		uint32_t repeats;   /* SYN-ACKs without a SYN, since it last served a flow */
 		uint32_t failures;  /* DP_TALLY_FAILED, since it last served or finished a flow */
@@ -157,7 +160,7 @@ struct verdict_port {
 		struct ip_addr asker;	/* the latest client */
 		struct ip_addr witness; /* the latest client that would usually be served */
 		uint64_t witness_ms;
-		uint32_t findings; /* of examinations in a row; a failed check counts as one */
+		uint32_t findings; /* of examinations in a row; see also verdict_port_suspect() */
 		enum fault found;  /* by the last such examination */
 	} silence;
 	struct verdict_round { /* since the examination began */
@@ -206,6 +209,10 @@ bool verdict_port_hurries_check(struct verdict_port *p);
 /* The part of its weight with which clients try a faulty port again. 0: no trial is due. */
 uint8_t verdict_port_trial_pct(const struct verdict_port *p, uint64_t now_ms);
 
+/* Something other than the port's traffic suggests a fault. That counts as a first finding, so examinations begin. */
+void verdict_port_suspect(struct verdict_port *p);
+/* Has it had no traffic, until now or until a moment ago? */
+bool verdict_port_was_idle(const struct verdict_port *p, uint64_t now_ms);
 bool verdict_port_wants_exam(const struct verdict_port *p, uint64_t now_ms);
 void verdict_port_exam_begin(struct verdict_port *p, uint64_t now_ms);
 void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms);

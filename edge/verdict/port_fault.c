@@ -254,8 +254,8 @@ static bool is_convincing(const struct verdict_port *p, struct verdict_finding f
 	return p->fault || (!is_weak && s->findings >= FINDINGS);
 }
 
-/* A failed check keeps new clients away, so waiting for them would only delay its report. */
-static bool has_only_check_failed(const struct verdict_port *p, uint64_t now_ms)
+/* No client may come to a port that is idle or fails its check, so waiting for one would only delay the result. */
+static bool is_suspected_without_clients(const struct verdict_port *p, uint64_t now_ms)
 {
 	return p->silence.findings && !p->silence.found &&
 	       p->past.acked_ms >= p->past.requested_ms && p->history &&
@@ -270,7 +270,7 @@ static bool is_still_open(const struct verdict_port *p, uint64_t now_ms)
 	/* A fault that examinations had measured is over when they no longer find it. */
 	if (p->fault)
 		return p->trial_ms != 0;
-	if (has_only_check_failed(p, now_ms))
+	if (is_suspected_without_clients(p, now_ms))
 		return false;
 	return verdict_port_is_witnessed(p, now_ms) ||
 	       (p->silence.since_ms && !sign[DP_SIGN_REQUEST] && !sign[DP_SIGN_OPENED] &&
@@ -288,6 +288,8 @@ void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found,
 		p->past.stop = found.stop;
 		p->past.stop_ms = now_ms;
 	}
+	if (found.is_forwarded)
+		p->past.forwarded_ms = now_ms;
 	p->past.has_received |= found.has_received;
 	p->past.has_read_promptly |= found.has_received && found.is_prompt;
 	p->past.has_read_in_batches |= found.is_harmless;

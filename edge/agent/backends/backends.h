@@ -71,6 +71,7 @@ struct own_backend {
 	} * outcomes;				/* NULL until it has traffic */
 	struct own_load *load;			/* NULL unless its service balances by load */
 	uint64_t compared_ms;			/* when a sibling was last seen in doubt */
+	uint32_t faulty_count;			/* of its siblings in this region */
 	uint64_t slow_ms;			/* when its slow start began, 0 = it is over */
 	uint64_t refusing_until_ms; /* its service has refused a client for lack of room */
 	uint64_t unanswered_ms;	    /* its first request since the last reply; 0 = none */

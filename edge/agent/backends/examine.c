@@ -267,6 +267,35 @@ static void add_source(struct port_exam *x, const struct ip_addr *source)
 	x->source[x->count++] = *source;
 }
 
+static void choose_sources(const struct own_backend *o, const struct own_port *p)
+{
+	const struct verdict_port *r = &p->record;
+	struct port_exam *x = p->exam;
+
+	/* If only strangers go unserved, their address tells an allow list from a mute application.
+	 * An urgent examination ends at the first refusal, so it must begin with a served client. */
+	if (r->l4_proto == IPPROTO_UDP && !x->is_urgent && !r->share.is_witnessed &&
+	    r->share.shortfall == VERDICT_SHARE_FELL)
+		add_source(x, &r->past.stranger);
+	/* Without replies or a visible socket, only the check's datagram shows which clients are admitted. */
+	if (r->l4_proto == IPPROTO_UDP && p->is_checked && !r->past.answered_ms &&
+	    x->socket != VERDICT_SOCKET_FOUND)
+		add_source(x, &r->silence.asker);
+	if (r->l4_proto == IPPROTO_UDP || verdict_port_knows(r, &r->silence.witness))
+		add_source(x, &r->silence.witness);
+	if (r->sibling.has_failed && !r->past.answered_ms)
+		add_source(x, &r->sibling.client);
+	for (size_t i = 0; i < VERDICT_CLIENTS; i++)
+		add_source(x, &r->past.known[i]);
+	x->client_count = x->count;
+	add_source(x, agent_path_vip(o));
+	/* A one-way service learns no client while its firewall admits the VIP. */
+	if (r->l4_proto == IPPROTO_UDP && ip_is_zero(&r->past.known[0]))
+		add_source(x, &r->past.earliest);
+	add_source(x, &r->sibling.client);
+	add_source(x, &r->silence.asker);
+}
+
 /* ---- one examination */
 
 static bool has_passed(const struct own_port *p)
@@ -326,28 +355,11 @@ static void exam_begin(struct own_backend *o, struct own_port *p, bool is_urgent
 	if (x->socket == VERDICT_SOCKET_FOUND)
 		note_counters(o, p, &x->before, now_ms);
 	verdict_port_exam_begin(r, now_ms);
-	/* If only strangers go unserved, their address tells an allow list from a mute application.
-	 * An urgent examination ends at the first refusal, so it must begin with a served client. */
-	if (r->l4_proto == IPPROTO_UDP && !is_urgent && !r->share.is_witnessed &&
-	    r->share.shortfall == VERDICT_SHARE_FELL)
-		add_source(x, &r->past.stranger);
-	/* Without replies or a visible socket, only the check's datagram shows which clients are admitted. */
-	if (r->l4_proto == IPPROTO_UDP && p->is_checked && !r->past.answered_ms &&
-	    x->socket != VERDICT_SOCKET_FOUND)
-		add_source(x, &r->silence.asker);
-	if (r->l4_proto == IPPROTO_UDP || verdict_port_knows(r, &r->silence.witness))
-		add_source(x, &r->silence.witness);
-	if (r->sibling.has_failed && !r->past.answered_ms)
-		add_source(x, &r->sibling.client);
-	for (size_t i = 0; i < VERDICT_CLIENTS; i++)
-		add_source(x, &r->past.known[i]);
-	x->client_count = x->count;
-	add_source(x, agent_path_vip(o));
-	/* A one-way service learns no client while its firewall admits the VIP. */
-	if (r->l4_proto == IPPROTO_UDP && ip_is_zero(&r->past.known[0]))
-		add_source(x, &r->past.earliest);
-	add_source(x, &r->sibling.client);
-	add_source(x, &r->silence.asker);
+	/* Each address gets one ICMP error a second, and the clients need theirs to show a missing NAT target. */
+	if (verdict_was_forwarded(r))
+		add_source(x, agent_path_vip(o));
+	else
+		choose_sources(o, p);
 	if (x->count)
 		send_probe(o, p, &x->source[x->sent++], TH_SYN);
 }
@@ -443,7 +455,8 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 		agent_log("warn", "path_probe_lost", "backend=%s", o->key);
 	has_lost_clients = facts.admits_no_client && facts.socket != VERDICT_SOCKET_FOUND;
 	/* The sibling names its client only while it has a fault, but the same client's probe must end this one. */
-	if (!r->past.answered_ms && found.fault && r->sibling.has_failed)
+	if (!r->past.answered_ms && found.fault &&
+	    (r->sibling.has_failed || ip_is_zero(&r->past.earliest)))
 		verdict_port_admits(r, &r->sibling.client);
 	/* A one-way service serves no client, so this is how it learns an admitted address. */
 	else if (!r->past.answered_ms && has_passed(p) && (x->sent > 1 || x->client_count) &&
@@ -538,7 +551,7 @@ void agent_exam_check_failed(struct own_backend *o)
 		if (!p->is_checked || p->record.fault || p->record.silence.findings ||
 		    !may_listen(o, p))
 			continue;
-		p->record.silence.findings = 1;
+		verdict_port_suspect(&p->record);
 		if (p->exam) /* its probes may have passed before the fault began */
 			exam_stop(o, p, true);
 	}

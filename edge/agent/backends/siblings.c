@@ -16,6 +16,7 @@
 #define DOUBTS_MAX 256	     /* doubted backends of the mesh that get an answer */
 #define COMPARED_MS 3000u    /* the answer outlasts the doubt, which is looked for once a second */
 #define DEPARTED_SHARE 0.75f /* stands for the share of a sibling that has not published one */
+#define EXAMS_MAX 16u	     /* on this node; further ones would make each examination longer */
 
 static bool is_sibling(const struct own_backend *o, const struct route_backend *b)
 {
@@ -151,10 +152,33 @@ struct verdict_siblings agent_siblings_compare(struct own_backend *o)
 	return s;
 }
 
+/* A backend of this region must admit the client that such a sibling names. */
+static bool offers_client(const struct world *w, const struct route_backend *b)
+{
+	const struct model_comparison *c = &w->health[b - w->view.backend].comparison;
+
+	return c->is_faulty && !ip_is_zero(&c->client) &&
+	       !strcmp(w->view.node[b->node_idx].node.region, w->view.region);
+}
+
+/* Backends often fail together. Without this, the clients of a failed one would have to try the idle ones in turn. */
+static void examine_idle_ports(struct own_backend *o, uint32_t *exam_count)
+{
+	if (!o->is_counting || !o->is_live || o->past.now != MODEL_WAS_USED)
+		return;
+	for (size_t i = 0; i < o->port_count && *exam_count < EXAMS_MAX; i++) {
+		if (!verdict_port_was_idle(&o->port[i].record, agent_now_ms(o->agent)))
+			continue;
+		verdict_port_suspect(&o->port[i].record);
+		(*exam_count)++;
+	}
+}
+
 void agent_siblings_find_doubts(struct agent *a)
 {
 	struct world *w = a->world;
 	const struct route_backend *doubted[DOUBTS_MAX];
+	uint32_t exam_count = a->backends->exam_count;
 	struct own_backend *o;
 	size_t count = 0;
 
@@ -166,9 +190,17 @@ void agent_siblings_find_doubts(struct agent *a)
 	w->may_have_doubts = count != 0;
 	TAILQ_FOREACH(o, &a->backends->own, link)
 	{
-		for (size_t i = 0; i < count; i++)
-			if (is_sibling(o, doubted[i]))
-				o->compared_ms = agent_now_ms(a);
+		uint32_t faulty_count = 0;
+
+		for (size_t i = 0; i < count; i++) {
+			if (!is_sibling(o, doubted[i]))
+				continue;
+			o->compared_ms = agent_now_ms(a);
+			faulty_count += offers_client(w, doubted[i]);
+		}
+		if (faulty_count > o->faulty_count)
+			examine_idle_ports(o, &exam_count);
+		o->faulty_count = faulty_count;
 		if (o->compared_ms)
 			agent_own_wake(o);
 	}
@@ -199,10 +231,14 @@ void agent_siblings_inform(const struct own_backend *o, struct model_comparison 
 	c->is_selecting = false;
 	for (size_t i = 0; i < o->port_count; i++) {
 		const struct verdict_port *r = &o->port[i].record;
+		const struct ip_addr *client = &r->past.known[0];
 
+		/* A one-way service without a firewall knows no other client. */
+		if (ip_is_zero(client) && r->fault && r->past.has_received)
+			client = &r->past.earliest;
 		verdict_port_describe(r, i, now_ms, c);
-		if (ip_is_zero(&c->client) && !ip_is_zero(&r->past.known[0])) {
-			c->client = r->past.known[0];
+		if (ip_is_zero(&c->client) && !ip_is_zero(client)) {
+			c->client = *client;
 			c->port_offset = (uint16_t)(r->port - o->model.port);
 		}
 	}

@@ -26,7 +26,7 @@ backend() { # SERVICE NODE PORT OPTION...
 }
 for name in "${!PORT[@]}"; do lab_ctl fra-1 service add "$name" --vip $VIP --port "tcp/${PORT[$name]}" >/dev/null; done
 nginx_on nyc-1 8000 'listen 8001; listen 8002; return 200 spare;'
-nginx_on fra-1 8010 'listen 8011; listen 8012; listen 8013; listen 8014; listen 8015; return 200 spare;'
+nginx_on fra-1 8010 'listen 8011; listen 8012; listen 8013; listen 8014; listen 8015; listen 8016; listen 8017; return 200 spare;'
 nginx_on fra-1 8020 'listen 8021; return 200 victim;'
 nginx_on fra-1 8030 'listen 8031; return 200 victim;'
 nginx_on fra-1 8040 'listen 8041; listen 8042; location / { proxy_pass http://127.0.0.1:8030; }'
@@ -70,7 +70,11 @@ lab_app 8091 fra-1 socat -u TCP4-LISTEN:8091,fork,reuseaddr OPEN:/dev/null
 backend orphaned fra-1 8090
 backend orphaned fra-1 8091 --standby
 backend orphaned nyc-1 8002 --standby
-soon passing fra-1 23
+# No client reaches these standbys, and the firewall of one drops everything.
+lab_in fra-1 nft 'add table inet filter; add chain inet filter input { type filter hook input priority 0; }
+	add rule inet filter input tcp dport 8016 drop'
+for port in 8016 8017; do backend greeter fra-1 $port --standby; done
+soon passing fra-1 25
 
 # Eight clients a second for each port, for three minutes at most. Each prints the port and the last word of the answer.
 lab_app clients c python3 -uc '
@@ -125,6 +129,8 @@ ok 'a primary hangs with all its places taken: its standby serves' soon spare_se
 ok 'a server has never replied: its sibling with a thousandth of the weight serves' soon spare_serves heavy
 ok "a primary is removed, and its standby ignores a pinned client: the next one serves" soon spare_serves orphaned
 for name in "${!PORT[@]}"; do ok "status reports the fault of $name" soon reports "$name"; done
+failing_of() { is "$(lab_ctl fra-1 --json backend list | jq -r --arg s "$1" '.backends[] | select(.service == $s and .cause == "silent") | .spec | split(":")[-1]' | sort | xargs)" "$2"; }
+ok "a sibling's fault also reveals the firewall of an idle standby" soon failing_of greeter '8016 8060'
 logs_trial() { like "$(lab_ctl fra-1 events --count 1000)" '*on trial after a fault: the application*'; }
 ok 'the events name a trial' soon logs_trial
 lab_app_kill 8030

@@ -275,6 +275,45 @@ static void test_earlier_long_polls_do_not_make_new_junk_a_lasting_loss(void **s
 	}
 }
 
+static void test_replies_to_old_flows_do_not_make_their_clients_regular_ones(void **state)
+{
+	const struct verdict_traffic chatter = {.sign[DP_SIGN_REPLY] = 1};
+	struct verdict_traffic lost = {.sign[DP_SIGN_OPENED] = 1, .tally[DP_TALLY_ASKED] = 1};
+
+	(void)state;
+	for (int is_regular = 0; is_regular < 2; is_regular++) {
+		begin(FRESH);
+		port.is_pinned = true;
+		for (int i = 0; i < 12; i++) {
+			if (is_regular || i < 2)
+				serve(0);
+			else
+				verdict_port_observe(&port, &chatter, now_ms += STEP_MS);
+		}
+		add_busy_sibling();
+		port.sibling.is_serving = true;
+		for (lost.clients.asked = 1; lost.clients.asked <= 6; lost.clients.asked++)
+			verdict_port_observe(&port, &lost, now_ms += 1000);
+		assert_int_equal(verdict_is_below_siblings(&port), !is_regular);
+	}
+}
+
+static void test_a_shortfall_lasts_while_a_candidate_gets_the_rare_flows(void **state)
+{
+	(void)state;
+	for (int is_yielding = 0; is_yielding < 2; is_yielding++) {
+		const struct verdict_flows lost = {.counts.asked = 1,
+						   .yielded = is_yielding ? 0.5f : 0};
+
+		begin(UDP);
+		for (int i = 0; i < 4; i++)
+			verdict_history_add(&history, &lost, now_ms += 1000);
+		assert_int_equal(verdict_history_judge(&history, 0, 1, now_ms + 6000).is_lasting,
+				 is_yielding);
+		assert_false(verdict_history_judge(&history, 0, 1, now_ms + 9000).is_lasting);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -294,6 +333,8 @@ int main(void)
 		cmocka_unit_test(test_a_scan_of_an_unused_port_moves_no_pinned_client),
 		cmocka_unit_test(test_a_known_client_amid_a_flood_witnesses_only_its_own_flow),
 		cmocka_unit_test(test_junk_is_compared_with_one_region_only),
+		cmocka_unit_test(test_replies_to_old_flows_do_not_make_their_clients_regular_ones),
+		cmocka_unit_test(test_a_shortfall_lasts_while_a_candidate_gets_the_rare_flows),
 		cmocka_unit_test(test_a_reply_in_the_span_after_its_request_delays_no_fault),
 		cmocka_unit_test(test_earlier_long_polls_do_not_make_new_junk_a_lasting_loss),
 	};

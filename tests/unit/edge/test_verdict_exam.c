@@ -390,6 +390,24 @@ static void test_the_rate_limit_of_icmp_errors_does_not_acquit_a_nat_rule(void *
 	}
 }
 
+static void test_an_heir_behind_such_a_rule_is_left_although_its_probes_are_lost(void **state)
+{
+	const struct scene forwarded = {.traits = UDP | ANSWERS_PROBES, .exam = {FOUND}},
+			   limited = {.traits = UDP | NO_WAY, .exam = {FOUND}};
+
+	(void)state;
+	begin(UDP | FRESH);
+	port.sibling.count = 1;
+	for (unsigned ms = 0; ms < 2500; ms += STEP_MS)
+		step(&forwarded, true);
+	assert_int_equal(port.fault, FAULT_NONE);
+	port.past.has_received = false;
+	for (unsigned ms = 0; ms < 2500; ms += STEP_MS)
+		step(&limited, true);
+	assert_int_equal(port.fault, FAULT_SILENT);
+	assert_true(verdict_has_alternative(&port, now_ms));
+}
+
 static void test_an_answer_to_another_address_does_not_overrule_the_clients(void **state)
 {
 	struct verdict_exam exam = {SELECTIVE_GUEST, .is_answer_due = true};
@@ -555,6 +573,8 @@ int main(void)
 			test_a_host_is_not_blamed_when_its_allow_list_goes_after_the_strangers),
 		cmocka_unit_test(test_send_errors_between_examinations_name_the_hop),
 		cmocka_unit_test(test_the_rate_limit_of_icmp_errors_does_not_acquit_a_nat_rule),
+		cmocka_unit_test(
+			test_an_heir_behind_such_a_rule_is_left_although_its_probes_are_lost),
 		cmocka_unit_test(test_an_answer_to_another_address_does_not_overrule_the_clients),
 		cmocka_unit_test(test_the_heir_of_pinned_clients_is_overloaded_only_with_a_queue),
 		cmocka_unit_test(
