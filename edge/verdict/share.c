@@ -93,7 +93,6 @@ struct window {
 	float spans, spans_before;	       /* as a measure of time with traffic */
 	unsigned short_spans, witnessed_spans; /* of those that are due */
 	uint64_t first_ms, last_short_ms;
-	uint64_t pause_ms;    /* after the last short span; a port that yields gets fewer flows */
 	float legacy, growth; /* see verdict_history_judge() */
 };
 
@@ -143,7 +142,6 @@ static void widen(struct window *w, const struct verdict_span *s, uint64_t now_m
 	w->short_spans++;
 	w->witnessed_spans += verdict_span_is_witnessed(s);
 	w->last_short_ms = w->last_short_ms ?: s->at_ms;
-	w->pause_ms = w->pause_ms ?: (uint64_t)(VERDICT_PAUSE_MS / (1 - s->yielded));
 }
 
 /* A fall begins where flows were still served. Otherwise any run of junk would look like one. */
@@ -271,7 +269,7 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 		.is_lasting = w->short_spans >= LASTING_SPANS &&
 			      (!c->served || is_still_short(w, expected)) &&
 			      w->last_short_ms - w->first_ms >= lasting_ms &&
-			      now_ms - w->last_short_ms <= w->pause_ms,
+			      now_ms - w->last_short_ms <= VERDICT_PAUSE_MS,
 		.is_slow = 2 * c->late > c->served,
 		.keeps_pace = c->missed && c->served + c->missed >= BELOW * served_before(w),
 		.may_have_polls = may_have_polls(w),

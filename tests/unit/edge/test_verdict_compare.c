@@ -298,20 +298,17 @@ static void test_replies_to_old_flows_do_not_make_their_clients_regular_ones(voi
 	}
 }
 
-static void test_a_shortfall_lasts_while_a_candidate_gets_the_rare_flows(void **state)
+/* The siblings' shares recover when the junk ends, while this port may get no further flow. */
+static void test_a_shortfall_ends_with_its_flows_although_the_port_yields(void **state)
 {
-	(void)state;
-	for (int is_yielding = 0; is_yielding < 2; is_yielding++) {
-		const struct verdict_flows lost = {.counts.asked = 1,
-						   .yielded = is_yielding ? 0.5f : 0};
+	const struct verdict_flows lost = {.counts.asked = 4, .yielded = 0.5f};
 
-		begin(UDP);
-		for (int i = 0; i < 4; i++)
-			verdict_history_add(&history, &lost, now_ms += 1000);
-		assert_int_equal(verdict_history_judge(&history, 0, 1, now_ms + 6000).is_lasting,
-				 is_yielding);
-		assert_false(verdict_history_judge(&history, 0, 1, now_ms + 9000).is_lasting);
-	}
+	(void)state;
+	begin(UDP);
+	for (int i = 0; i < 6; i++)
+		verdict_history_add(&history, &lost, now_ms += 1000);
+	assert_true(verdict_history_judge(&history, 0, 1, now_ms + 2000).is_lasting);
+	assert_false(verdict_history_judge(&history, 0, 1, now_ms + 5000).is_lasting);
 }
 
 int main(void)
@@ -334,7 +331,7 @@ int main(void)
 		cmocka_unit_test(test_a_known_client_amid_a_flood_witnesses_only_its_own_flow),
 		cmocka_unit_test(test_junk_is_compared_with_one_region_only),
 		cmocka_unit_test(test_replies_to_old_flows_do_not_make_their_clients_regular_ones),
-		cmocka_unit_test(test_a_shortfall_lasts_while_a_candidate_gets_the_rare_flows),
+		cmocka_unit_test(test_a_shortfall_ends_with_its_flows_although_the_port_yields),
 		cmocka_unit_test(test_a_reply_in_the_span_after_its_request_delays_no_fault),
 		cmocka_unit_test(test_earlier_long_polls_do_not_make_new_junk_a_lasting_loss),
 	};
