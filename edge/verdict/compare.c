@@ -253,10 +253,12 @@ static bool do_siblings_get_junk(const struct verdict_port *p)
 }
 
 /* A peer that serves the same flows promptly shows that they are neither junk nor long polls.
- * Any sibling, also a standby, shows that their clients acknowledge replies. */
+ * Any sibling, also a standby, shows that their requests arrive and their clients acknowledge replies. */
 static float confirming_share(const struct verdict_port *p)
 {
-	return p->fault == FAULT_UNDELIVERED ? p->sibling.share_max : p->sibling.peer_share_max;
+	bool is_on_path = p->fault == FAULT_UNDELIVERED || p->fault == FAULT_BLOCKED;
+
+	return is_on_path ? p->sibling.share_max : p->sibling.peer_share_max;
 }
 
 void verdict_compare(struct verdict_port *p, uint64_t now_ms)

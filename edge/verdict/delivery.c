@@ -333,7 +333,7 @@ uint32_t verdict_delivery_step(struct verdict_delivery *d, struct verdict_port *
 	note_passed(d, p, s, now_ms);
 	/* The watches come before the samples, so that a loss holds the flows of this observation too. */
 	e = follow_watches(d, p, s, t, now_ms);
-	if ((t->was_full || t->has_turned_away) && !p->fault &&
+	if ((t->was_full || t->has_turned_away) &&
 	    verdict_narrow_turn_away(&d->narrowing[DP_WAY_REPLY], p->history, now_ms))
 		verdict_port_convict_narrow(p, FAULT_UNDELIVERED, now_ms);
 	take_snapshot(d, p, s, now_ms);

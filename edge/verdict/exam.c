@@ -520,6 +520,14 @@ static bool explain_shortfall(const struct verdict_port *p, const uint64_t lost_
 	return lost_ms[1] > p->share.since_ms || (lost_ms[0] && lost_ms[0] > p->history->prompt_ms);
 }
 
+/* The usual clients and those of a failed sibling belong on every allow list. A single one may be banned. */
+static bool blocks_usual_clients(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	const struct verdict_share *s = &p->share;
+
+	return s->is_inherited || (x->admits_no_client && s->is_witnessed && !s->has_one_client);
+}
+
 /* Names the fault of a proven shortfall that the probes do not explain. FAULT_NONE: the clients are turned away on purpose, or it is too early to tell. */
 static enum fault shortfall_cause(const struct verdict_port *p, const struct verdict_exam *x)
 {
@@ -541,8 +549,8 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 		return FAULT_BLOCKED;
 	if (p->share.served)
 		return partial_cause(p, x);
-	if (x->is_selective) /* the clients of a failed sibling belong on every allow list */
-		return p->share.is_inherited ? FAULT_BLOCKED : FAULT_NONE;
+	if (x->is_selective)
+		return blocks_usual_clients(p, x) ? FAULT_BLOCKED : FAULT_NONE;
 	if (p->l4_proto == IPPROTO_UDP)
 		return p->silence.findings && p->silence.found ? p->silence.found : unreplied(p, x);
 	if (MAX(p->past.accepted_ms, p->past.stuck_ms) < p->share.since_ms ||

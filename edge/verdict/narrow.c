@@ -103,7 +103,8 @@ bool verdict_narrow_turn_away(struct verdict_narrowing *n, const struct verdict_
 
 	/* A single connection may have lost its client. */
 	if (r->count < 2 || h->served_ms > r->last.sent_ms + UNSAMPLED_MS ||
-	    now_ms < r->first.sent_ms + FULL_MS || now_ms > r->last.sent_ms + RUN_PAUSE_MS)
+	    now_ms < r->first.sent_ms + FULL_MS ||
+	    (!r->fills_limit && now_ms > r->last.sent_ms + RUN_PAUSE_MS))
 		return false;
 	r->fills_limit = true;
 	return is_proof(n, h);

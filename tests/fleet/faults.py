@@ -173,6 +173,13 @@ DROP_LARGE_INPUT = nft(APP, "input", f"{OWN_REQUEST} {LARGE} drop")
 fault("input-drop-large", "worker", DROP_LARGE_INPUT, **SINGLE_PACKETS)
 SOME = dict(sized_share=0.25)
 fault("input-drop-some-large", "worker", DROP_LARGE_INPUT, **SINGLE_PACKETS, **SOME)
+# Other addresses still pass. To block a single client would be a ban.
+fault(
+    "input-drop-clients",
+    "worker",
+    nft(APP, "input", f"{OWN_REQUEST} {{nft_ip}} saddr {{clients}} drop"),
+    needs="clients=many origin=home hash!=source app!=one-way",
+)
 REFUSES = dict(traceless="place=kubernetes")  # A closed port would answer alike.
 fault(
     "input-reject",

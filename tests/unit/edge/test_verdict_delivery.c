@@ -369,6 +369,7 @@ static void test_lost_replies_that_hold_all_places_are_a_fault_until_one_passes(
 		w.is_full = true;
 		play_clients(5000, ARRIVES, 0);
 		assert_int_equal(w.port.fault, lost > 1 ? FAULT_UNDELIVERED : FAULT_NONE);
+		assert_int_equal(play_clients(120000, ARRIVES, 0), lost > 1 ? 120000 / TICK_MS : 0);
 		w.is_full = false;
 		assert_int_equal(play_clients(1000, PASSES, 1000), 0);
 	}

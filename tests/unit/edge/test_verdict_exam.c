@@ -408,6 +408,22 @@ static void test_an_heir_behind_such_a_rule_is_left_although_its_probes_are_lost
 	assert_true(verdict_has_alternative(&port, now_ms));
 }
 
+static void test_a_firewall_that_blocks_several_usual_clients_is_no_allow_list(void **state)
+{
+	const struct verdict_exam exam = {FOUND, .is_answer_due = true, .is_selective = true,
+					  .admits_no_client = true};
+
+	(void)state;
+	for (int has_one_client = 0; has_one_client < 2; has_one_client++) {
+		begin_shortfall(0);
+		port.share.served = 0;
+		port.share.has_one_client = has_one_client;
+		port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
+		assert_int_equal(verdict_examine(&port, &exam, now_ms).fault,
+				 has_one_client ? FAULT_NONE : FAULT_BLOCKED);
+	}
+}
+
 static void test_an_answer_to_another_address_does_not_overrule_the_clients(void **state)
 {
 	struct verdict_exam exam = {SELECTIVE_GUEST, .is_answer_due = true};
@@ -575,6 +591,8 @@ int main(void)
 		cmocka_unit_test(test_the_rate_limit_of_icmp_errors_does_not_acquit_a_nat_rule),
 		cmocka_unit_test(
 			test_an_heir_behind_such_a_rule_is_left_although_its_probes_are_lost),
+		cmocka_unit_test(
+			test_a_firewall_that_blocks_several_usual_clients_is_no_allow_list),
 		cmocka_unit_test(test_an_answer_to_another_address_does_not_overrule_the_clients),
 		cmocka_unit_test(test_the_heir_of_pinned_clients_is_overloaded_only_with_a_queue),
 		cmocka_unit_test(
