@@ -531,6 +531,8 @@ enum dp_flow_state {
 	/* An outbound backend has begun this UDP flow from the service's port. No other worker is asked for it. */
 	DP_FLOW_CLAIMED = 1024,
 	DP_FLOW_READING = 2048, /* the application has kept its socket after its FIN */
+	DP_FLOW_LET_GO =
+		4096, /* it has finished with its socket, but its FIN may wait behind data */
 };
 
 /* dp_bport (ARRAY): TCP's 65,536 ports behind UDP's -> 1 + slot of a backend that listens there, 0 = none. Writer TC. */

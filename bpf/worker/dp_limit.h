@@ -99,8 +99,8 @@ static __always_inline void dp_limit_release(const struct dp_work *w)
 /* A limit counts the open flows that the application has not closed. Outbound flows have a mark in their key. */
 static __always_inline int dp_limit_covers(const struct dp_flow_rev_key *key, __u32 state)
 {
-	return !(state & (DP_FLOW_CLOSING | DP_FLOW_LAPSED | DP_FLOW_DIRECT)) && !key->pad[0] &&
-	       (!(state & DP_FLOW_FIN_OUT) || (state & DP_FLOW_READING));
+	return !(state & (DP_FLOW_CLOSING | DP_FLOW_LAPSED | DP_FLOW_DIRECT | DP_FLOW_LET_GO)) &&
+	       !key->pad[0] && (!(state & DP_FLOW_FIN_OUT) || (state & DP_FLOW_READING));
 }
 
 /* Gives the flow dp_work.rev_key a place. A flow that `is_open` already gets one even above the limits. */

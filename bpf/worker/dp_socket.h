@@ -57,14 +57,16 @@ static __always_inline __u32 dp_socket_of_connection(struct __sk_buff *skb,
 		raw = (void *)bpf_skc_to_tcp_sock(sk);
 	if (raw ? !(raw[dp_shutdown_offset] & DP_RCV_SHUTDOWN) : state == BPF_TCP_FIN_WAIT2)
 		found |= DP_FLOW_READING;
+	else if (raw || state == BPF_TCP_CLOSING || state == BPF_TCP_LAST_ACK)
+		found |= DP_FLOW_LET_GO;
 	bpf_sk_release(sk);
 	if (state == BPF_TCP_LISTEN || state == BPF_TCP_TIME_WAIT)
 		return DP_FLOW_LAPSED;
 	return device ? 0 : found;
 }
 
-/* Returns the bits that the flow's socket adds to its state: DP_FLOW_HAD_SOCKET and perhaps DP_FLOW_READING, DP_FLOW_LAPSED if the
- * socket is gone, or 0 if that cannot be told. seq_be is the number of a client's reset, or NULL. */
+/* Returns the bits that the flow's socket adds to its state: DP_FLOW_HAD_SOCKET and perhaps DP_FLOW_READING or DP_FLOW_LET_GO,
+ * DP_FLOW_LAPSED if the socket is gone, or 0 if that cannot be told. seq_be is the number of a client's reset, or NULL. */
 /* Work: none. */
 __noinline __u32 dp_socket_state(struct __sk_buff *skb, const struct dp_flow_rev_key *key,
 				 const struct dp_flow_rev *r, const __be32 *seq_be)

@@ -12,10 +12,12 @@ import time
 SPACE, *BACKENDS = sys.argv[1:]
 TIMEOUT_S = 20
 TCP_REPAIR = 19
+STALLED_BYTES = 1 << 20
 selector = selectors.DefaultSelector()
 accepted = {backend: [] for backend in BACKENDS}
 clients, results = [], []
 listeners = {}
+sent = {}  # the size of the reply to each stalled client
 servers = {}  # the backend of each UDP client
 
 
@@ -119,6 +121,31 @@ def finish(count, vip, how):
             selector.unregister(sockets[-1])
             sockets.pop().close()
     return count
+
+
+def stall(count, vip, how):
+    """The server closes with more data than the client's window takes."""
+    for _ in range(int(count)):
+        assert connect(1, vip)
+        (sockets,) = filter(None, accepted.values())
+        selector.unregister(sockets[-1])
+        with sockets.pop() as sock:
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, STALLED_BYTES)
+            sent[clients[-1]] = sock.send(bytes(STALLED_BYTES), socket.MSG_DONTWAIT)
+        if how == "shutdown":
+            clients[-1].shutdown(socket.SHUT_WR)
+    return count
+
+
+def resume():
+    """Count the stalled clients that get their whole reply."""
+    whole = 0
+    while sent:
+        client, size = sent.popitem()
+        client.settimeout(TIMEOUT_S)
+        with client.makefile("rb") as reply:
+            whole += len(reply.read()) == size
+    return whole
 
 
 def bind(backend, device):

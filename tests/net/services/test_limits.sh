@@ -147,6 +147,13 @@ soon is_up 18
 ok 'connections that the application has closed take no place' gives 12 finish 12 $VIP close
 ok '... but half-closed ones do' gives 3 finish 12 $VIP shutdown
 gives 0 close
+is_place_count() { is "$(map fra-2 dp_places 'map(select(.key.l4_proto == 6)) | length')" "$1"; }
+for how in stay shutdown; do
+	ok "control: replies stall before their FIN ($how)" gives 3 stall 3 $VIP $how
+	ok '... and take no place once the application has closed' soon is_place_count 0
+	ok '... but still arrive whole' gives 3 resume
+	gives 0 close
+done
 has_few() { is "$(map fra-2 dp_places 'map(select(.key.l4_proto == 6)) | length') $(lab_ctl fra-2 --json backend list few | jq '[.backends[].flows] | add')" "$1 $1"; }
 # The older connection stays, so a sweep has judged it when the others are gone.
 keeps_only_live() { gives 1 connect 1 $VIP && gives 1 connect 1 $VIP6 && gives 1 connect 1 $VIP && gives 0 vanish 1 && soon has_few 1; }
