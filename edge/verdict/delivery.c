@@ -200,6 +200,13 @@ static void note_passed(struct verdict_delivery *d, struct verdict_port *p,
 			verdict_port_clear(p);
 }
 
+static void note_turned_away(struct verdict_delivery *d, struct verdict_port *p, uint64_t now_ms)
+{
+	for (enum dp_way way = 0; way < DP_WAYS; way++)
+		if (verdict_narrow_turn_away(&d->narrowing[way], p->history, now_ms))
+			verdict_port_convict_narrow(p, narrow_fault[way], now_ms);
+}
+
 /* The tunnel explains the latest lost replies, and its new MTU or its bypass ends them. */
 static void blame_tunnel(struct verdict_delivery *d, struct verdict_port *p, uint64_t now_ms)
 {
@@ -333,9 +340,8 @@ uint32_t verdict_delivery_step(struct verdict_delivery *d, struct verdict_port *
 	note_passed(d, p, s, now_ms);
 	/* The watches come before the samples, so that a loss holds the flows of this observation too. */
 	e = follow_watches(d, p, s, t, now_ms);
-	if ((t->was_full || t->has_turned_away) &&
-	    verdict_narrow_turn_away(&d->narrowing[DP_WAY_REPLY], p->history, now_ms))
-		verdict_port_convict_narrow(p, FAULT_UNDELIVERED, now_ms);
+	if (t->was_full || t->has_turned_away)
+		note_turned_away(d, p, now_ms);
 	take_snapshot(d, p, s, now_ms);
 	take_samples(d, p, s, t, now_ms);
 	add_flows(t, &e.delivered, 1);

@@ -360,19 +360,21 @@ static void test_a_run_of_clients_with_known_narrow_lines_is_no_fault(void **sta
 	assert_int_equal(faulty + play(3000, good, (struct stream){0}), 0);
 }
 
-static void test_lost_replies_that_hold_all_places_are_a_fault_until_one_passes(void **state)
+static void test_lost_segments_that_hold_all_places_are_a_fault_until_one_passes(void **state)
 {
 	(void)state;
-	for (unsigned lost = 0; lost <= 4; lost++) {
-		begin(250);
-		play_clients(lost * 250, LOSES_BODY, 250);
-		w.is_full = true;
-		play_clients(5000, ARRIVES, 0);
-		assert_int_equal(w.port.fault, lost > 1 ? FAULT_UNDELIVERED : FAULT_NONE);
-		assert_int_equal(play_clients(120000, ARRIVES, 0), lost > 1 ? 120000 / TICK_MS : 0);
-		w.is_full = false;
-		assert_int_equal(play_clients(1000, PASSES, 1000), 0);
-	}
+	for (const struct loss *l = large_losses; l < large_losses + 3; l++)
+		for (unsigned lost = 0; lost <= 3; lost++) {
+			begin(250);
+			play_clients(lost * 250, l->fate, 250);
+			w.is_full = true;
+			play_clients(5000, ARRIVES, 0);
+			assert_int_equal(w.port.fault, lost > 1 ? l->want : FAULT_NONE);
+			assert_int_equal(play_clients(120000, ARRIVES, 0),
+					 lost > 1 ? 120000 / TICK_MS : 0);
+			w.is_full = false;
+			assert_int_equal(play_clients(1000, PASSES, 1000), 0);
+		}
 }
 
 static void test_lost_replies_do_not_explain_a_limit_that_later_flows_have_reached(void **state)
@@ -467,7 +469,7 @@ int main(void)
 			test_one_client_that_loses_large_replies_counts_only_if_it_is_alone),
 		cmocka_unit_test(test_a_run_of_clients_with_known_narrow_lines_is_no_fault),
 		cmocka_unit_test(
-			test_lost_replies_that_hold_all_places_are_a_fault_until_one_passes),
+			test_lost_segments_that_hold_all_places_are_a_fault_until_one_passes),
 		cmocka_unit_test(
 			test_lost_replies_do_not_explain_a_limit_that_later_flows_have_reached),
 		cmocka_unit_test(test_lost_small_writes_do_not_add_up_to_a_large_segment),
