@@ -88,7 +88,7 @@ __noinline enum dp_end dp_path_probe_in(struct __sk_buff *skb, __u32 l2)
 	if (!l || !l->live || l->use_count != DP_TOKEN_USE(word[0]))
 		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
 	if (DP_GRE_KEY_FLAGS(word[0]) & DP_GRE_F_ASK) {
-		dp_look_at(skb, note.slot);
+		dp_look_at(skb, w, l, note.slot);
 		return DP_OUT(DP_R_SOCKET_LOOK, dp_drop_action(DP_FRAG_DROPPED_QUIETLY));
 	}
 	if (!dp_is_tcp_udp(&w->pkt) || w->pkt.frag || !dp_addr_same(w->pkt.dst, l->addr) ||

@@ -262,6 +262,22 @@ static int request_cb(const struct fwd_msg *msg, uint64_t peer, struct err *e, v
 }
 
 /* What is wrong, or a frame to look at; nothing is sent and nothing changes. */
+static int translate(struct keeper *k, const struct fwd_msg *msg, struct fwd_msg *reply,
+		     struct err *e)
+{
+	struct socket_name name, real;
+
+	if (msg->data_bytes != sizeof(name))
+		return err_set(e, -EINVAL, "the name of a connection has %u bytes instead of %zu",
+			       msg->data_bytes, sizeof(name));
+	memcpy(&name, msg->data, sizeof(name));
+	if (conntrack_translate(&k->loop->conntrack, &name, &real)) {
+		memcpy(reply->data, &real, sizeof(real));
+		reply->data_bytes = sizeof(real);
+	}
+	return 0;
+}
+
 static int look_cb(const struct fwd_msg *msg, struct fwd_msg *reply, struct err *e, void *arg)
 {
 	struct keeper *k = arg;
@@ -271,6 +287,8 @@ static int look_cb(const struct fwd_msg *msg, struct fwd_msg *reply, struct err 
 		keeper_problem(k, msg->verb, reply);
 		return 0;
 	}
+	if (msg->kind == FWD_NAT)
+		return translate(k, msg, reply, e);
 	int rc = dp_trace(k->dp, msg->data, msg->data_bytes, &found);
 
 	_Static_assert(sizeof(found) <= FWD_DATA_MAX, "the answer does not fit");
@@ -420,6 +438,7 @@ static void free_parts(struct keeper *k)
 	keeper_segment_close(k);
 	dp_close(k->dp);
 	nl_close(k->nl);
+	conntrack_close(&k->loop->conntrack);
 	snapshot_done(&k->facts.seen);
 	free(k->facts.ifs);
 	free(k->facts.addressed.at);

@@ -7,6 +7,7 @@
 #include "edge/forwarder/segment/segment.h"
 #include "edge/forwarder/wireguard/mesh.h"
 #include "edge/os/bgp_query.h"
+#include "edge/os/conntrack.h"
 
 struct keeper_growth {
 	enum { GROW_IDLE, GROW_LOADING, GROW_LOADED } state;
@@ -44,6 +45,7 @@ struct keeper_loop {
 	struct keeper_growth grow;
 	struct keeper_bgp bgp;
 	struct keeper_return returning;
+	struct conntrack conntrack;
 	pid_t doctor_pid;      /* of commands.c; 0 = not running */
 	uint32_t filled_ticks; /* beside another ABI: our maps are ready since so many */
 	bool is_switch_stuck;  /* said so */

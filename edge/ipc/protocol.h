@@ -33,6 +33,7 @@ enum fwd_kind {
 	/* The only request of a connection, without FWD_HELLO. The connection becomes the output of `edgectl --json doctor`, or gets an
 	 * FWD_REPLY with an error. */
 	FWD_DOCTOR,
+	FWD_NAT, /* data: a TCP connection's struct socket_name. The reply has its name after NAT, or no data if that is unknown */
 };
 enum fwd_grow_verb {
 	FWD_GROW_LOAD =

@@ -214,7 +214,8 @@ static void request(struct peer *p, const struct fwd_msg *msg)
 		answer(p, msg->seq, -ENOTCONN, "the first request must be HELLO");
 		return;
 	}
-	if ((msg->kind == FWD_TRACE || msg->kind == FWD_TROUBLE) && s->cfg.look_cb) {
+	if ((msg->kind == FWD_TRACE || msg->kind == FWD_TROUBLE || msg->kind == FWD_NAT) &&
+	    s->cfg.look_cb) {
 		look(p, msg);
 		return;
 	}

@@ -31,7 +31,7 @@ struct keeper_sock_config {
 	struct dp_fds fds; /* stay the caller's */
 	/* 0 or negative errno: answered at once. Positive: keeper_sock_answer() will be called. */
 	int (*request_cb)(const struct fwd_msg *msg, uint64_t peer, struct err *e, void *arg);
-	/* FWD_TRACE, FWD_TROUBLE: 0 with the answer in reply, or negative errno. NULL = such requests are unknown. */
+	/* FWD_TRACE, FWD_TROUBLE, FWD_NAT: 0 with the answer in reply, or negative errno. NULL = such requests are unknown. */
 	int (*look_cb)(const struct fwd_msg *msg, struct fwd_msg *reply, struct err *e, void *arg);
 	/* FWD_DOCTOR: 0 if another process now has a copy of the connection, or negative errno. May be NULL. */
 	int (*doctor_cb)(int fd, struct err *e, void *arg);

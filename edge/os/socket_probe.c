@@ -2,41 +2,28 @@
 #include "edge/os/socket_probe.h"
 
 #include <errno.h>
-#include <linux/netfilter/nfnetlink_conntrack.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 
 #include "edge/os/netlink.h"
-#include "gossip/os/file.h"
 
 enum socket_state { SOCKET_UNKNOWN, SOCKET_OPEN, SOCKET_FINISHED, SOCKET_ABSENT };
-
-static bool has_tracked_connections(void)
-{
-	char text[2];
-	ssize_t len =
-		file_read("/proc/sys/net/netfilter/nf_conntrack_count", 0, text, sizeof(text));
-
-	return len != -ENOENT && text[0] != '0';
-}
 
 void socket_probe_open(struct socket_probe *p, bool follows_nat)
 {
 	*p = (struct socket_probe){.diag = netlink_open(NETLINK_SOCK_DIAG),
-				   .may_nat = has_tracked_connections()};
+				   .conntrack.is_unavailable = !follows_nat,
+				   .may_nat = conntrack_is_used()};
 	/* A kernel without tcp_diag answers every lookup with ENOENT, as for an absent socket. A dump fails there. */
 	if (!p->diag || sockets_each_listener(p->diag, IPPROTO_TCP, 1, NULL, NULL))
 		socket_probe_close(p);
-	else if (p->may_nat && follows_nat)
-		p->conntrack = netlink_open(NETLINK_NETFILTER);
 }
 
 void socket_probe_close(struct socket_probe *p)
 {
 	if (p->diag)
 		mnl_socket_close(p->diag);
-	if (p->conntrack)
-		mnl_socket_close(p->conntrack);
+	conntrack_close(&p->conntrack);
 	if (p->devices)
 		if_freenameindex(p->devices);
 	*p = (struct socket_probe){0};
@@ -92,57 +79,6 @@ static enum socket_state find_on_any_device(struct socket_probe *p, struct socke
 	return SOCKET_ABSENT;
 }
 
-static int reply_tuple_cb(const struct nlmsghdr *reply, void *ret_name)
-{
-	struct netlink_attrs entry = netlink_attrs(reply, sizeof(struct nfgenmsg));
-	struct netlink_attrs tuple = netlink_nested(entry.of[CTA_TUPLE_REPLY]);
-	struct netlink_attrs ip = netlink_nested(tuple.of[CTA_TUPLE_IP]);
-	struct netlink_attrs ports = netlink_nested(tuple.of[CTA_TUPLE_PROTO]);
-	const uint16_t *local_be = netlink_payload(ports.of[CTA_PROTO_SRC_PORT], sizeof(*local_be));
-	const uint16_t *remote_be =
-		netlink_payload(ports.of[CTA_PROTO_DST_PORT], sizeof(*remote_be));
-	bool is_v4 = ip.of[CTA_IP_V4_SRC];
-
-	if (local_be && remote_be)
-		*(struct socket_name *)ret_name = (struct socket_name){
-			.local = netlink_ip(ip.of[is_v4 ? CTA_IP_V4_SRC : CTA_IP_V6_SRC], 0),
-			.remote = netlink_ip(ip.of[is_v4 ? CTA_IP_V4_DST : CTA_IP_V6_DST], 0),
-			.local_port = ntohs(*local_be),
-			.remote_port = ntohs(*remote_be)};
-	return MNL_CB_OK;
-}
-
-/* Gets the connection's name after NAT. Returns false if netfilter does not know the connection. */
-static bool translate(struct socket_probe *p, const struct socket_name *name,
-		      struct socket_name *ret_name)
-{
-	bool is_v4 = ip_is_v4(&name->local);
-	struct nfgenmsg head = {.nfgen_family = is_v4 ? AF_INET : AF_INET6};
-	struct nlmsghdr *request =
-		NETLINK_REQUEST(NFNL_SUBSYS_CTNETLINK << 8 | IPCTNL_MSG_CT_GET, 0, &head);
-	struct nlattr *tuple = mnl_attr_nest_start(request, CTA_TUPLE_ORIG);
-	struct nlattr *part = mnl_attr_nest_start(request, CTA_TUPLE_IP);
-
-	netlink_put_ip(request, is_v4 ? CTA_IP_V4_SRC : CTA_IP_V6_SRC, &name->remote);
-	netlink_put_ip(request, is_v4 ? CTA_IP_V4_DST : CTA_IP_V6_DST, &name->local);
-	mnl_attr_nest_end(request, part);
-	part = mnl_attr_nest_start(request, CTA_TUPLE_PROTO);
-	mnl_attr_put_u8(request, CTA_PROTO_NUM, IPPROTO_TCP);
-	mnl_attr_put_u16(request, CTA_PROTO_SRC_PORT, htons(name->remote_port));
-	mnl_attr_put_u16(request, CTA_PROTO_DST_PORT, htons(name->local_port));
-	mnl_attr_nest_end(request, part);
-	mnl_attr_nest_end(request, tuple);
-	*ret_name = (struct socket_name){0};
-	int rc = netlink_ask(p->conntrack, request, reply_tuple_cb, ret_name);
-
-	/* Each further request would make the kernel try to load a missing module. */
-	if (rc && rc != -ENOENT) {
-		mnl_socket_close(p->conntrack);
-		p->conntrack = NULL;
-	}
-	return !rc && ret_name->local_port;
-}
-
 static bool is_local(const struct ip_addr *addr)
 {
 	struct nl_route route = {0};
@@ -155,8 +91,8 @@ static enum socket_state find_behind_nat(struct socket_probe *p, const struct so
 {
 	struct socket_name real;
 
-	for (size_t i = 0; p->conntrack && i < count; i++)
-		if (translate(p, &names[i], &real))
+	for (size_t i = 0; i < count; i++)
+		if (conntrack_translate(&p->conntrack, &names[i], &real))
 			return is_local(&real.local) ? find_on_any_device(p, &real, 1)
 						     : SOCKET_UNKNOWN;
 	return SOCKET_UNKNOWN;

@@ -7,11 +7,11 @@
 #ifndef EDGE_OS_SOCKET_PROBE_H
 #define EDGE_OS_SOCKET_PROBE_H
 
-#include "edge/os/sockets.h"
+#include "edge/os/conntrack.h"
 
 struct socket_probe {
 	struct mnl_socket *diag; /* NULL: the kernel cannot look up TCP sockets */
-	struct mnl_socket *conntrack;
+	struct conntrack conntrack;
 	struct if_nameindex *devices;
 	uint32_t last_ifindex; /* the device of the last bound socket that had to be sought */
 	uint32_t lookups;

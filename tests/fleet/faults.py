@@ -131,8 +131,12 @@ app_fault("lossy", mode("lossy"), needs="app!=one-way")
 app_fault("full", mode("full"), needs="protocol=tcp")
 app_fault("crash-loop", crash_loop(), needs="app!=one-way")
 # A worker sees no queues in a pod. There, this is a partial loss like app-lossy.
-SEEN_TCP = "protocol=tcp place!=kubernetes"
-app_fault("stuck-listener", mode("uneven"), listeners=2, needs=SEEN_TCP)
+app_fault(
+    "stuck-listener",
+    mode("uneven"),
+    listeners=2,
+    needs="protocol=tcp place!=kubernetes",
+)
 app_fault("hangs-up", mode("hangs up"), needs="protocol=tcp")
 app_fault(
     "on-loopback",
@@ -167,7 +171,7 @@ fault(
     needs="protocol=tcp",
 )
 LARGE = "meta length gt 1000"
-SINGLE_PACKETS = dict(request_bytes=1100, needs=f"{SEEN_TCP} app!=greeting")
+SINGLE_PACKETS = dict(request_bytes=1100, needs="protocol=tcp app!=greeting")
 IN_PARTS = dict(request_bytes=1100, verb="page")
 DROP_LARGE_INPUT = nft(APP, "input", f"{OWN_REQUEST} {LARGE} drop")
 fault("input-drop-large", "worker", DROP_LARGE_INPUT, **SINGLE_PACKETS)
@@ -276,14 +280,16 @@ fault("output-reject", "way_back", nft(APP, "output", f"{OWN_REPLY} reject"))
 fault("postrouting-drop", "way_back", nft(APP, "postrouting", f"{OWN_REPLY} drop"))
 DROP_LARGE_OUTPUT = nft(APP, "output", f"{OWN_REPLY} {LARGE} drop")
 fault("output-drop-large", "way_back", DROP_LARGE_OUTPUT, **SINGLE_PACKETS)
-fault("output-drop-body", "way_back", DROP_LARGE_OUTPUT, needs=SEEN_TCP, **IN_PARTS)
+fault(
+    "output-drop-body", "way_back", DROP_LARGE_OUTPUT, needs="protocol=tcp", **IN_PARTS
+)
 fault("output-drop-some-large", "way_back", DROP_LARGE_OUTPUT, **SINGLE_PACKETS, **SOME)
 SOME_BODIES = IN_PARTS | SOME
 fault(
     "output-drop-some-bodies",
     "way_back",
     DROP_LARGE_OUTPUT,
-    needs=SEEN_TCP,
+    needs="protocol=tcp",
     **SOME_BODIES,
 )
 # A full queue also drops the container's answers to ARP. Without a permanent entry, the
@@ -307,7 +313,7 @@ fault(
     "egress-drop-body",
     "way_back",
     nft(APP, "egress device eth0", f"{REPLY} {LARGE} drop", "netdev"),
-    needs="protocol=tcp place=container",
+    needs=f"protocol=tcp {CONTAINED}",
     **IN_PARTS,
     ends_after_s=8,  # A client is silent at once if a small packet has acknowledged it.
 )
@@ -364,18 +370,19 @@ edge_fault(
     nft(ROUTER, "forward", f"{VIP_REPLY} drop"),
     needs="protocol=tcp origin=home",
 )
+DIRECT_TCP = f"protocol=tcp return=direct near!=3 standby=default {VIA_TUNNEL} {ALONE}"
 fault(
     "provider-drops-direct-replies",
     "way_back",
     nft(ROUTER, "forward", f"iifname {NODE} {VIP_REPLY} drop"),
-    needs=f"protocol=tcp return=direct near!=3 standby=default {VIA_TUNNEL} {ALONE}",
+    needs=DIRECT_TCP,
 )
 for name, options in ("body", IN_PARTS), ("some-bodies", SOME_BODIES):
     fault(
         f"provider-drops-direct-{name}",
         "way_back",
         nft(ROUTER, "forward", f"iifname {NODE} {VIP_REPLY} {LARGE} drop"),
-        needs=f"{SEEN_TCP} return=direct near!=3 standby=default {VIA_TUNNEL} {ALONE}",
+        needs=DIRECT_TCP,
         **options,
     )
 

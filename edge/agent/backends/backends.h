@@ -10,6 +10,7 @@
 #include "edge/health/containers.h"
 #include "edge/health/guest.h"
 #include "edge/health/process_watch.h"
+#include "edge/ipc/client.h"
 #include "edge/ipc/proxy.h"
 #include "edge/maps/passive_signals.h"
 #include "edge/maps/path_prober.h"
@@ -136,6 +137,10 @@ struct backends_state {
 	uint64_t proxy_answer_ms;
 	bool knows_proxy_ports; /* it has answered, is absent, or was told to close all */
 	bool is_proxy_due, is_proxy_empty; /* the rules may have changed; none were sent last */
+	struct agent_nat {		   /* nat.c; link/ sets it for each connection to edgefwd */
+		struct fwd *fwd;
+		uint32_t unanswered_count;
+	} nat;
 	/* recall.c */
 	bool is_recalling;	 /* own records are lost, other nodes have not shown them yet */
 	uint64_t recalled_count; /* records since such a start */
@@ -198,6 +203,9 @@ void agent_node_ports_close(struct agent *a);
 
 /* ---- pods.c: call this with each report of edgekube */
 void agent_pods_set(struct own_backend *o, const struct container_pods *list);
+
+/* ---- nat.c */
+void agent_nat_reply(struct agent *a, const struct fwd_msg *request, const struct fwd_msg *reply);
 
 /* ---- lifecycle.c */
 /* Takes the token, finds the way, starts the check. -EEXIST: its token's slot is taken. */

@@ -9,20 +9,28 @@
 #include "edge/agent/backends/ports.h"
 
 #define SAMPLE_PAUSE_MS 125u
-#define SAMPLE_COST_MS 2u /* with many busy backends, the pause is so long times their number */
+#define SAMPLE_COST_MS 2u   /* with many busy backends, the pause is so long times their number */
+#define NAT_TEST_PAUSES 16u /* a port without NAT is tested once in so many pauses */
+
+struct followed {
+	const struct own_backend *backend;
+	const struct own_port *port;
+};
 
 static bool look(void *arg, const struct verdict_connection *c, struct dp_look *ret_look)
 {
-	const struct own_backend *o = arg;
+	const struct followed *f = arg;
+	const struct own_backend *o = f->backend;
+	const struct socket_name name = agent_nat_socket(o, f->port, c);
 	struct backends_state *b = o->agent->backends;
 	const struct ip_addr *vip = agent_path_vip(o);
 	uint32_t slot = DP_TOKEN_SLOT(o->model.token);
 	uint16_t count = signals_pulse(b->signals, slot)->look.count;
 	const struct trace_flow packet = {.l4_proto = IPPROTO_TCP,
-					  .src = c->client,
-					  .dst = o->model.addr,
-					  .sport = c->client_port,
-					  .dport = c->port,
+					  .src = name.remote,
+					  .dst = name.local,
+					  .sport = name.remote_port,
+					  .dport = name.local_port,
 					  .tcp_flags = TH_ACK};
 
 	if (!b->looks_left)
@@ -60,9 +68,10 @@ uint32_t agent_connections_follow(struct own_backend *o, struct own_port *p,
 		.narrowed_ms = o->agent->view->narrowed_ms,
 		.pause_ms = MAX(SAMPLE_PAUSE_MS, SAMPLE_COST_MS * o->agent->backends->awake_count),
 		.look = look,
-		.arg = o};
+		.arg = &(struct followed){o, p}};
+	uint32_t lost;
 
-	if (p->record.l4_proto != IPPROTO_TCP || p->record.past.visibility == VERDICT_HIDDEN)
+	if (p->record.l4_proto != IPPROTO_TCP)
 		return 0;
 	for (size_t i = 0; i < DP_REPLIED_SAMPLES; i++) {
 		struct verdict_connection c =
@@ -71,10 +80,18 @@ uint32_t agent_connections_follow(struct own_backend *o, struct own_port *p,
 		if (c.port)
 			samples.replied[samples.replied_count++] = c;
 	}
+	agent_nat_test(o, p, samples.replied_count ? samples.replied : &samples.requested,
+		       NAT_TEST_PAUSES * samples.pause_ms);
+	if (p->record.past.visibility == VERDICT_HIDDEN && !p->translations)
+		return 0;
 	for (size_t way = 0; way < DP_WAYS; way++)
 		if (latest->passed[way].count != before->passed[way].count)
 			samples.passed_bytes[way] = latest->passed[way].bytes;
 	if (!p->delivery && !(p->delivery = calloc(1, sizeof(*p->delivery))))
 		return 0;
-	return verdict_delivery_step(p->delivery, &p->record, &samples, t, now_ms);
+	lost = verdict_delivery_step(p->delivery, &p->record, &samples, t, now_ms);
+	for (size_t i = 0; i < p->delivery->count; i++)
+		if (p->delivery->watch[i].began_ms == now_ms)
+			agent_nat_ask(o, p, &p->delivery->watch[i].connection);
+	return lost;
 }

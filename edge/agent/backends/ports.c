@@ -51,6 +51,7 @@ void agent_ports_free(struct own_backend *o)
 	for (size_t i = 0; i < o->port_count; i++) {
 		free(o->port[i].record.history);
 		free(o->port[i].delivery);
+		free(o->port[i].translations);
 	}
 	free(o->port);
 }
@@ -72,6 +73,7 @@ static void set_ports(struct own_backend *o, const struct model_port *want, size
 			port[i] = *old;
 			old->exam = NULL;
 			old->delivery = NULL;
+			old->translations = NULL;
 			old->record.history = NULL;
 		} else {
 			port[i].record = (struct verdict_port){

@@ -5,6 +5,7 @@
 
 #include "edge/agent/backends/backends.h"
 #include "edge/health/listener.h"
+#include "edge/os/sockets.h"
 #include "edge/verdict/delivery.h"
 #include "edge/verdict/exam.h"
 
@@ -16,6 +17,8 @@ struct own_port {
 	struct verdict_port record;
 	struct model_unserved unserved;
 	struct verdict_delivery *delivery; /* NULL for UDP, and before the first traffic */
+	struct translations *translations; /* NULL until NAT has changed one of its connections */
+	uint64_t nat_test_ms;		   /* when agent_nat_test() may ask again */
 	bool is_checked;		   /* record.port is the health check's port */
 	bool is_target_dead;	  /* of a proxied range, whose ports still accept clients */
 	bool is_target_untried;	  /* of a proxied UDP port: its target has taken no datagram */
@@ -73,6 +76,16 @@ enum dp_sample_kind agent_port_sample_kind(const struct own_port *p);
 uint32_t agent_connections_follow(struct own_backend *o, struct own_port *p,
 				  const struct dp_pulse *now, struct verdict_traffic *t,
 				  uint64_t now_ms);
+
+/* ---- nat.c */
+/* Finds out, with long pauses, whether NAT rules forward the port. If they do, p->translations is soon set. */
+void agent_nat_test(struct own_backend *o, struct own_port *p, const struct verdict_connection *c,
+		    uint32_t pause_ms);
+/* Prepares agent_nat_socket() for a connection of such a port. */
+void agent_nat_ask(struct own_backend *o, struct own_port *p, const struct verdict_connection *c);
+/* The name of the connection's socket. Without an answer from edgefwd, it is the name before NAT. */
+struct socket_name agent_nat_socket(const struct own_backend *o, const struct own_port *p,
+				    const struct verdict_connection *c);
 
 /* ---- pods.c */
 /* Sums the queues and counters of the pods behind a UDP node port. False: a ready pod is invisible, or none has the socket. */

@@ -126,6 +126,7 @@ static void on_up(const struct dp_fds *fds, uint32_t abi, void *arg)
 	a->link->connections++;
 	snprintf(a->link->fwd_text, sizeof(a->link->fwd_text), "connected");
 	agent_log("info", "forwarder", "state=connected abi=%u", abi);
+	a->backends->nat.fwd = a->link->fwd;
 	agent_fwd_forget(a);
 	agent_peers_again(a);
 	if (err) {
@@ -147,6 +148,7 @@ static void on_down(const char *why, void *arg)
 	if (a->link->is_fwd_up && a->cfg.self.has_segment)
 		agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
 	a->link->is_fwd_up = false;
+	a->backends->nat = (struct agent_nat){0};
 	agent_readiness_card(a);
 	problem_list_clear(&a->link->fwd_problems);
 	agent_traces_fail(a, UINT64_MAX, "the connection to edgefwd is lost");
@@ -180,5 +182,5 @@ void agent_link_close(struct agent *a)
 	agent_peers_close(a);
 	if (a->link->fwd)
 		fwd_close(a->link->fwd, agent_handle_closed, a);
-	a->link->fwd = NULL;
+	a->link->fwd = a->backends->nat.fwd = NULL;
 }

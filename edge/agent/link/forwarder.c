@@ -106,6 +106,10 @@ void agent_fwd_reply(const struct fwd_msg *request, const struct fwd_msg *reply,
 		agent_bgp_reply(a, reply);
 		return;
 	}
+	if (request->kind == FWD_NAT) {
+		agent_nat_reply(a, request, reply);
+		return;
+	}
 	if (request->kind == FWD_RETURN)
 		return; /* edgefwd reports a failure as a problem */
 	if (request->kind == FWD_GROW) {

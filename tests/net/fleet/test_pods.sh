@@ -10,6 +10,8 @@ faults=(
 	'app-mute,protocol=udp,rate=busy'
 	'bridge-drop,check=tcp'
 	route-blackhole
+	output-drop-body
+	egress-drop-body,family=6
 	bridge-port-removed,scope=most,second=drain,near=3,far=none,clients=one,hash=source,weight=canary,draw={2,3}
 	'route-on-link,protocol=udp,check=request'
 	'rp-filter,protocol=udp,app=one-way,clients=one,check=request'
