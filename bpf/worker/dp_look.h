@@ -60,8 +60,10 @@ struct dp_look_walk {
 static long dp_look_step(__u32 netns, void *arg)
 {
 	const struct dp_look_walk *walk = arg;
+	long is_found = dp_look_in(walk->skb, walk->slot, (int)netns);
 
-	return dp_look_in(walk->skb, walk->slot, (int)netns) ? 1 : 0;
+	barrier_var(is_found); /* the verifier does not know that the function returns 0 or 1 */
+	return is_found & 1;
 }
 
 /* dp_work.pkt has the addresses and ports of a client's packet to that backend, after any NAT. The result goes to dp_pulse.look.
