@@ -200,11 +200,17 @@ static void note_passed(struct verdict_delivery *d, struct verdict_port *p,
 			verdict_port_clear(p);
 }
 
-static void note_turned_away(struct verdict_delivery *d, struct verdict_port *p, uint64_t now_ms)
+/* A run can become a proof without a further loss. */
+static void review_runs(struct verdict_delivery *d, struct verdict_port *p, bool is_full,
+			uint64_t now_ms)
 {
-	for (enum dp_way way = 0; way < DP_WAYS; way++)
-		if (verdict_narrow_turn_away(&d->narrowing[way], p->history, now_ms))
+	for (enum dp_way way = 0; way < DP_WAYS; way++) {
+		struct verdict_narrowing *n = &d->narrowing[way];
+
+		if ((verdict_narrow_outlast(n, p->history) && !p->fault) ||
+		    (is_full && verdict_narrow_turn_away(n, p->history, now_ms)))
 			verdict_port_convict_narrow(p, narrow_fault[way], now_ms);
+	}
 }
 
 /* The tunnel explains the latest lost replies, and its new MTU or its bypass ends them. */
@@ -258,19 +264,20 @@ static bool are_small_replies_passing(const struct verdict_watch *w,
 static bool judge_large_loss(struct verdict_delivery *d, struct verdict_port *p,
 			     const struct verdict_watch *w, enum dp_way way, uint64_t now_ms)
 {
-	const struct verdict_loss loss = loss_of(d, w, way);
+	struct verdict_loss loss = loss_of(d, w, way);
 	struct verdict_narrowing *n = &d->narrowing[way];
 
 	if (loss.bytes < DP_LARGE_BYTES)
 		return false;
 	if (!is_dropped_here(w, way) && verdict_narrow_excuse(n, &loss))
 		return true;
-	if (!is_dropped_here(w, way) && !verdict_port_is_usual_client(p, &w->connection.client))
-		return false;
+	loss.is_stranger =
+		!is_dropped_here(w, way) && !verdict_port_is_usual_client(p, &w->connection.client);
 	if (verdict_narrow_lose(n, &loss, p->history) &&
 	    (way == DP_WAY_REQUEST || are_small_replies_passing(w, n)))
 		verdict_port_convict_narrow(p, narrow_fault[way], now_ms);
-	return !p->fault && !is_dropped_here(w, way) && verdict_tags_bit(&n->strays, loss.client);
+	return !p->fault && !loss.is_stranger && !is_dropped_here(w, way) &&
+	       verdict_tags_bit(&n->strays, loss.client);
 }
 
 /* ---- one step */
@@ -340,8 +347,7 @@ uint32_t verdict_delivery_step(struct verdict_delivery *d, struct verdict_port *
 	note_passed(d, p, s, now_ms);
 	/* The watches come before the samples, so that a loss holds the flows of this observation too. */
 	e = follow_watches(d, p, s, t, now_ms);
-	if (t->was_full || t->has_turned_away)
-		note_turned_away(d, p, now_ms);
+	review_runs(d, p, t->was_full || t->has_turned_away, now_ms);
 	take_snapshot(d, p, s, now_ms);
 	take_samples(d, p, s, t, now_ms);
 	add_flows(t, &e.delivered, 1);

@@ -7,13 +7,15 @@
 #define OPTION_BYTES 16u /* full segments differ by their TCP options */
 #define RECENT_MS 2000u
 #define LASTING_MS 2000u    /* between the first and the last loss of a proof */
+#define UNDISPUTED_MS 6000u /* after a brief outage, a repeated segment passes within this time */
 #define RUN_PAUSE_MS 60000u /* outlasts the wait for a trial */
 #define UNSAMPLED_MS 500u   /* a burst of flows may go on for so long after its last sample */
 #define FULL_MS 4000u	    /* a queue of slow clients moves within this time */
 #define PROOF_EVIDENCE 10
-#define STRAY_MIN 0.08f /* a proof then takes four losses */
-#define STRAY_MAX 0.7f	/* and 29 */
-#define STRAY_RISE 8	/* samples */
+#define STRANGERS_MAX 2u /* in a proof, because junk can be deaf */
+#define STRAY_MIN 0.08f	 /* a proof then takes four losses */
+#define STRAY_MAX 0.7f	 /* and 29 */
+#define STRAY_RISE 8	 /* samples */
 #define STRAY_FALL 32
 
 static bool covers(uint16_t passed_bytes, uint16_t lost_bytes)
@@ -26,12 +28,18 @@ static void count_stray(struct verdict_narrowing *n)
 	n->stray_share += (1 - n->stray_share) / STRAY_RISE;
 }
 
+static bool is_burst(const struct verdict_run *r)
+{
+	return !r->is_undisputed && r->last.sent_ms < r->first.sent_ms + LASTING_MS;
+}
+
 static bool is_beyond_chance(const struct verdict_narrowing *n)
 {
 	float chance = fminf(fmaxf(n->stray_share, STRAY_MIN), STRAY_MAX);
+	uint32_t count = n->run.count + n->run.stranger_count;
 
-	return n->run.fills_limit || ((float)n->run.count * -logf(chance) >= PROOF_EVIDENCE &&
-				      n->run.last.sent_ms >= n->run.first.sent_ms + LASTING_MS);
+	return n->run.fills_limit ||
+	       ((float)count * -logf(chance) >= PROOF_EVIDENCE && !is_burst(&n->run));
 }
 
 static bool is_proof(const struct verdict_narrowing *n, const struct verdict_history *h)
@@ -85,14 +93,34 @@ bool verdict_narrow_lose(struct verdict_narrowing *n, const struct verdict_loss 
 {
 	struct verdict_run *r = &n->run;
 
-	if (!r->count || loss->sent_ms > r->last.sent_ms + RUN_PAUSE_MS)
-		*r = (struct verdict_run){.first = *loss, .bytes = loss->bytes};
-	if (!verdict_tags_add(&r->connections, loss->connection))
+	if (r->count && loss->sent_ms > r->last.sent_ms + RUN_PAUSE_MS)
+		*r = (struct verdict_run){0};
+	if ((loss->is_stranger && r->stranger_count == STRANGERS_MAX) ||
+	    !verdict_tags_add(&r->connections, loss->connection))
 		return false;
-	r->count++;
+	if (loss->is_stranger) {
+		r->stranger_count++;
+		return is_proof(n, h);
+	}
+	if (!r->count++) {
+		r->first = *loss;
+		r->bytes = loss->bytes;
+	}
 	r->last = *loss;
 	r->bytes = MIN(r->bytes, loss->bytes);
 	r->has_several_clients |= loss->client != r->first.client;
+	return is_proof(n, h);
+}
+
+bool verdict_narrow_outlast(struct verdict_narrowing *n, const struct verdict_history *h)
+{
+	struct verdict_run *r = &n->run;
+	uint64_t due_ms = r->first.sent_ms + UNDISPUTED_MS;
+
+	if (!r->has_several_clients || !is_burst(r) || h->served_ms < due_ms ||
+	    h->served_ms > due_ms + UNDISPUTED_MS)
+		return false;
+	r->is_undisputed = true;
 	return is_proof(n, h);
 }
 

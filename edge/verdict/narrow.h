@@ -16,6 +16,7 @@ struct verdict_loss {
 	uint64_t sent_ms;
 	uint16_t bytes;		     /* of the segment */
 	uint16_t client, connection; /* tags */
+	bool is_stranger;
 };
 
 struct verdict_narrowing {
@@ -27,11 +28,12 @@ struct verdict_narrowing {
 	struct verdict_run {
 		struct verdict_loss first, last;
 		struct verdict_tags connections;
-		uint32_t count;
-		uint16_t bytes; /* the smallest that was lost */
+		uint32_t count, stranger_count; /* the other members concern only usual clients */
+		uint16_t bytes;			/* the smallest that was lost */
 		bool has_several_clients;
-		bool fills_limit; /* its connections keep further ones from the backend */
-	} run;			  /* of losses */
+		bool is_undisputed; /* for some seconds, only small segments have passed */
+		bool fills_limit;   /* its connections keep further ones from the backend */
+	} run;			    /* of losses */
 };
 
 /* A large segment has been acknowledged. Returns whether that ends a run which had enough losses for a proof. */
@@ -42,6 +44,8 @@ bool verdict_narrow_excuse(struct verdict_narrowing *n, const struct verdict_los
 /* Adds a loss to the run. Returns whether it is a new one, and the run proves a narrow path. */
 bool verdict_narrow_lose(struct verdict_narrowing *n, const struct verdict_loss *loss,
 			 const struct verdict_history *h);
+/* Returns true once if a burst of losses proves a narrow path, because only small segments have passed since. */
+bool verdict_narrow_outlast(struct verdict_narrowing *n, const struct verdict_history *h);
 /* A connection limit has just kept a client away. Returns whether the run explains that, and so proves a narrow path. */
 bool verdict_narrow_turn_away(struct verdict_narrowing *n, const struct verdict_history *h,
 			      uint64_t now_ms);

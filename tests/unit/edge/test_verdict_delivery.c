@@ -310,6 +310,33 @@ static void test_a_loss_of_few_large_segments_lasts_until_one_passes(void **stat
 		}
 }
 
+static void test_a_burst_of_losses_is_a_fault_unless_a_large_segment_passes_soon(void **state)
+{
+	const struct stream small = {ARRIVES, 250, USUAL}, lost = {LOSES_BODY, 200, USUAL};
+
+	(void)state;
+	for (int is_over = 0; is_over < 2; is_over++) {
+		begin(250);
+		assert_int_equal(play(1900, small, lost), 0);
+		assert_int_equal(play_clients(3000, ARRIVES, 250), 0);
+		play_clients(3000, is_over ? PASSES : ARRIVES, 250);
+		assert_int_equal(w.port.fault, is_over ? FAULT_NONE : FAULT_UNDELIVERED);
+	}
+}
+
+static void test_losses_of_strangers_count_beside_those_of_two_usual_clients(void **state)
+{
+	const struct stream small = {ARRIVES, 250, USUAL};
+
+	(void)state;
+	begin(250);
+	assert_int_equal(play(1500, (struct stream){LOSES_BODY, 1500, USUAL}, (struct stream){0}),
+			 0);
+	assert_int_equal(play(5000, small, (struct stream){LOSES_BODY, 950, STRANGER}), 0);
+	play(1500, small, (struct stream){LOSES_BODY, 1500, USUAL});
+	assert_int_equal(w.port.fault, FAULT_UNDELIVERED);
+}
+
 /* The served share may count these flows only when their clients close. */
 static void test_four_lost_requests_suffice_without_the_served_share(void **state)
 {
@@ -461,6 +488,9 @@ int main(void)
 		cmocka_unit_test(test_a_few_small_replies_do_not_end_the_fault),
 		cmocka_unit_test(test_a_standby_that_delivers_its_replies_confirms_the_fault),
 		cmocka_unit_test(test_a_loss_of_few_large_segments_lasts_until_one_passes),
+		cmocka_unit_test(
+			test_a_burst_of_losses_is_a_fault_unless_a_large_segment_passes_soon),
+		cmocka_unit_test(test_losses_of_strangers_count_beside_those_of_two_usual_clients),
 		cmocka_unit_test(test_four_lost_requests_suffice_without_the_served_share),
 		cmocka_unit_test(test_such_a_fault_ends_if_its_trial_loses_nothing),
 		cmocka_unit_test(
