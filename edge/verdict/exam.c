@@ -445,11 +445,17 @@ static bool repeats_syn_acks(const struct verdict_port *p)
 	return 3 * (float)p->past.repeats >= p->share.asked - p->share.served;
 }
 
+static bool has_probe_vanished(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	const uint32_t *sign = p->round.sign;
+
+	return sign[DP_SIGN_PROBE_SENT] && !sign[DP_SIGN_PROBE_ANSWERED] && !x->has_arrived;
+}
+
 static enum fault partial_cause(const struct verdict_port *p, const struct verdict_exam *x)
 {
 	const uint32_t *sign = p->round.sign;
-	bool has_lost_probe = x->is_selective || (sign[DP_SIGN_PROBE_SENT] &&
-						  !sign[DP_SIGN_PROBE_ANSWERED] && !x->has_arrived);
+	bool has_lost_probe = x->is_selective || has_probe_vanished(p, x);
 	bool has_lost_reply = (x->has_arrived && !sign[DP_SIGN_PROBE_ANSWERED]) ||
 			      (p->silence.findings && p->silence.found == FAULT_REPLY_LOST);
 	bool has_got_nothing = x->socket == VERDICT_SOCKET_FOUND && !x->udp_received && !x->queued;
@@ -534,6 +540,7 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 	bool has_refused = verdict_shortfall_has_refusals(p);
 	/* A socket behind a NAT rule seems absent until its first answer, but it refuses nobody. */
 	bool may_be_hidden = p->past.visibility == VERDICT_UNTESTED && !has_refused;
+	bool has_accepted_none = p->round.sign[DP_SIGN_OPENED] && !p->round.sign[DP_SIGN_ACCEPTED];
 
 	if (p->trial_ms && (p->proof.at_ms || (p->l4_proto == IPPROTO_UDP && !udp_requests(p, x))))
 		return p->fault;
@@ -543,7 +550,9 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 		return FAULT_NONE;
 	if (has_own_counters(p, x) && !udp_requests(p, x))
 		return p->share.served ? FAULT_NONE : udp_stop(p, x);
-	if (explain_shortfall(p, p->past.lost_reply_ms))
+	/* Whatever stops all SYNs also stops the acknowledgments of the last replies. */
+	if (explain_shortfall(p, p->past.lost_reply_ms) &&
+	    !(has_accepted_none && has_probe_vanished(p, x)))
 		return FAULT_UNDELIVERED;
 	if (explain_shortfall(p, p->past.lost_request_ms))
 		return FAULT_BLOCKED;
@@ -553,8 +562,7 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 		return blocks_usual_clients(p, x) ? FAULT_BLOCKED : FAULT_NONE;
 	if (p->l4_proto == IPPROTO_UDP)
 		return p->silence.findings && p->silence.found ? p->silence.found : unreplied(p, x);
-	if (MAX(p->past.accepted_ms, p->past.stuck_ms) < p->share.since_ms ||
-	    (p->round.sign[DP_SIGN_OPENED] && !p->round.sign[DP_SIGN_ACCEPTED]))
+	if (MAX(p->past.accepted_ms, p->past.stuck_ms) < p->share.since_ms || has_accepted_none)
 		return FAULT_NONE;
 	return are_requests_ignored(p) ? FAULT_BLOCKED : FAULT_MUTE;
 }

@@ -190,6 +190,20 @@ static void test_a_partial_loss_is_named_in_an_examination_without_a_new_flow(vo
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
 }
 
+static void test_a_lost_reply_does_not_name_the_hop_while_no_syn_arrives(void **state)
+{
+	struct verdict_exam exam = {FOUND};
+
+	(void)state;
+	begin_shortfall(0);
+	history.prompt_ms = now_ms - 1;
+	port.past.lost_reply_ms[0] = now_ms;
+	port.round.sign[DP_SIGN_OPENED] = 15;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_BLOCKED);
+	port.round.sign[DP_SIGN_ACCEPTED] = 15;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_UNDELIVERED);
+}
+
 static void test_a_queue_explains_ignored_syns_only_if_it_overflows(void **state)
 {
 	struct verdict_exam exam = {ARRIVES, .queued_before = 1, .queued = 1};
@@ -571,6 +585,7 @@ int main(void)
 		cmocka_unit_test(
 			test_an_allow_list_counts_although_its_strangers_came_between_examinations),
 		cmocka_unit_test(test_a_partial_loss_is_named_in_an_examination_without_a_new_flow),
+		cmocka_unit_test(test_a_lost_reply_does_not_name_the_hop_while_no_syn_arrives),
 		cmocka_unit_test(test_a_queue_explains_ignored_syns_only_if_it_overflows),
 		cmocka_unit_test(
 			test_an_allow_list_that_admits_half_is_no_fault_of_the_application),
