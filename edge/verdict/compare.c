@@ -19,8 +19,9 @@
 /* With a fault, the period is the fault's age. It bounds how long a repaired candidate stays unused. */
 #define FAULT_PERIOD_MIN_MS 15000u
 #define FAULT_PERIOD_MAX_MS 120000u
-#define BETTER_MS 15000u /* outlasts the dip that a run of junk makes in a sibling's share */
-#define LEAD_MS 3000u	 /* a candidate has then got more flows than its first lucky ones */
+#define BETTER_MS 15000u     /* outlasts the dip that a run of junk makes in a sibling's share */
+#define LEAD_MS 3000u	     /* a candidate has then got more flows than its first lucky ones */
+#define FRESH_SHARE_MS 5000u /* by then, the junk has lowered the published share of a sibling */
 #define SIBLING_MARGIN 1.15f
 #define SIBLING_SHARE_MIN 0.5f	 /* siblings that serve less get junk, and prove only a silence */
 #define SIBLING_SHARE_CLEAN 0.9f /* of the expected share; siblings that serve less may get junk */
@@ -415,6 +416,15 @@ static bool may_have_only_strangers(const struct verdict_port *p)
 	return p->is_pinned && (!p->share.is_witnessed || !has_vouched_client);
 }
 
+/* Junk that fills a sibling's places is handed over to a port without a past, before it lowers the sibling's share. */
+static bool may_have_stale_sibling(const struct verdict_port *p)
+{
+	const struct verdict_share *s = &p->share;
+
+	return p->sibling.is_selecting && !s->has_fallen && !s->is_witnessed &&
+	       p->history->asked_ms < s->since_ms + FRESH_SHARE_MS;
+}
+
 bool verdict_is_below_siblings(const struct verdict_port *p)
 {
 	const struct verdict_share *s = &p->share;
@@ -436,7 +446,7 @@ bool verdict_is_below_siblings(const struct verdict_port *p)
 	if (s->has_fallen && s->served && s->evidence < EVIDENCE_OF_PARTIAL &&
 	    (p->sibling.share_count < 2 || p->sibling.has_standby))
 		return false;
-	if (may_have_lucky_sibling(p))
+	if (may_have_lucky_sibling(p) || may_have_stale_sibling(p))
 		return false;
 	/* Pinned junk reaches no sibling, so it must have gone on while the siblings served. */
 	if (may_have_only_strangers(p) && p->history->asked_ms <= p->comparison.idle_ms)

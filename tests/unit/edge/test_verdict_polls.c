@@ -100,6 +100,17 @@ static void test_pinned_strangers_may_send_only_long_polls(void **state)
 	assert_int_equal(examine_pinned_strangers(1, false), FAULT_MUTE);
 }
 
+static void test_a_full_sibling_must_go_on_serving_beside_a_port_without_a_past(void **state)
+{
+	(void)state;
+	assert_int_equal(examine_pinned_strangers(1, true), FAULT_MUTE);
+	port.sibling.is_selecting = true;
+	history.asked_ms = port.share.since_ms + 4000;
+	assert_false(verdict_is_below_siblings(&port));
+	history.asked_ms = port.share.since_ms + 5000;
+	assert_true(verdict_is_below_siblings(&port));
+}
+
 static void test_a_fault_ends_when_half_of_its_waiting_flows_get_late_replies(void **state)
 {
 	const struct verdict_traffic two_replies = {.tally[DP_TALLY_SERVED] = 2,
@@ -274,6 +285,8 @@ int main(void)
 			test_one_long_poll_does_not_vouch_for_a_containers_filtered_strangers),
 		cmocka_unit_test(
 			test_a_last_poll_amid_junk_is_not_lost_by_another_applications_errors),
+		cmocka_unit_test(
+			test_a_full_sibling_must_go_on_serving_beside_a_port_without_a_past),
 		cmocka_unit_test(test_the_first_long_polls_of_a_candidate_are_no_fault),
 		cmocka_unit_test(test_late_polls_do_not_hide_that_only_syns_pass),
 		cmocka_unit_test(test_lucky_siblings_do_not_make_a_run_of_long_polls_a_loss),
