@@ -80,6 +80,24 @@ static bool is_past_outdated(const struct verdict_port *p, uint64_t now_ms)
 	       !verdict_has_alternative(p, now_ms);
 }
 
+static void restart_share(struct verdict_port *p, uint64_t since_ms)
+{
+	if (p->history)
+		verdict_history_restart(p->history, since_ms);
+	p->share = (struct verdict_share){0};
+	p->comparison.shortfall_ms = 0;
+}
+
+/* The port may have been repaired while it was out of use, so its trial must not inherit the earlier failures. */
+static bool begins_trial_after_pause(const struct verdict_port *p, uint64_t now_ms)
+{
+	const struct verdict_history *h = p->history;
+
+	if (!p->trial_ms || now_ms < p->trial_ms || !p->sibling.count || !h || !h->span_count)
+		return false;
+	return h->span->at_ms < p->trial_ms && h->asked_ms + VERDICT_PAUSE_MS < p->trial_ms;
+}
+
 void verdict_port_end_fault_if_over(struct verdict_port *p, uint64_t now_ms)
 {
 	bool is_accepted = is_past_outdated(p, now_ms);
@@ -92,15 +110,9 @@ void verdict_port_end_fault_if_over(struct verdict_port *p, uint64_t now_ms)
 	    (p->proof.at_ms && serves_again(p, now_ms))) {
 		verdict_port_clear(p);
 		p->restart.asked = p->restart.ignored = 0;
+	} else if (begins_trial_after_pause(p, now_ms)) {
+		restart_share(p, 0);
 	}
-}
-
-static void restart_share(struct verdict_port *p, uint64_t since_ms)
-{
-	if (p->history)
-		verdict_history_restart(p->history, since_ms);
-	p->share = (struct verdict_share){0};
-	p->comparison.shortfall_ms = 0;
 }
 
 void verdict_port_clear(struct verdict_port *p)

@@ -256,6 +256,25 @@ static void test_a_trial_grows_until_a_client_comes_and_shrinks_while_it_waits(v
 	assert_int_equal(verdict_port_trial_pct(&port, now_ms), 1);
 }
 
+static void test_flows_that_failed_before_a_trial_do_not_count_against_it(void **state)
+{
+	const struct scene mute = {.traits = UDP | SIBLING, .exam = {ARRIVES}};
+	const struct verdict_traffic lost = {.tally[DP_TALLY_ASKED] = 20};
+
+	(void)state;
+	begin(mute.traits);
+	add_busy_sibling();
+	for (int k = 0; k < 40 && !port.fault; k++)
+		step(&mute, true);
+	verdict_port_observe(&port, &lost, now_ms);
+	now_ms = port.trial_ms;
+	verdict_port_observe(&port, &(struct verdict_traffic){0}, now_ms);
+	assert_int_equal(port.fault, FAULT_MUTE);
+	serve(0);
+	serve(0);
+	assert_int_equal(port.fault, FAULT_NONE);
+}
+
 /* A sibling of an older release says that it serves, but not which share. */
 static void test_new_clients_fail_a_trial_beside_a_serving_sibling_without_a_share(void **state)
 {
@@ -629,6 +648,7 @@ int main(void)
 		cmocka_unit_test(test_trials_come_ever_later_and_an_unused_one_ends_the_fault),
 		cmocka_unit_test(
 			test_a_trial_grows_until_a_client_comes_and_shrinks_while_it_waits),
+		cmocka_unit_test(test_flows_that_failed_before_a_trial_do_not_count_against_it),
 		cmocka_unit_test(test_a_refusal_counts_at_once_unless_a_firewall_may_have_sent_it),
 		cmocka_unit_test(
 			test_only_changing_strangers_are_witnesses_and_only_at_a_port_with_many_clients),
