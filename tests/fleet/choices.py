@@ -103,8 +103,22 @@ choice("traffic", "vip", "own", {"shared": "origin=home"})
 # No annotation has these options.
 KUBERNETES = "old=none check!=exec quic-id=default watch=default"
 choice("traffic", "place", "host container proxy", {"kubernetes": KUBERNETES})
-# Whether edged can inspect the pods, as with the chart's value hostPID.
-choice("traffic", "pods", "hidden", {"visible": "place=kubernetes protocol=udp"})
+# The chart's hostPID=false hides the pods from edged. A one-way pod then needs a
+# check, unless its node can see the fault.
+UDP_PODS = "place=kubernetes protocol=udp"
+SEEN_BY_NODE = ["app-killed", "app-quits", *GROUPS]
+SEEN_BY_NODE += [name for name, f in FAULTS.items() if f.hits_all or not f.hops]
+choice(
+    "traffic",
+    "pods",
+    "visible",
+    {
+        "hidden": f"{UDP_PODS} app!=one-way",
+        "hidden-checked": f"{UDP_PODS} app=one-way check=request",
+        "hidden-unchecked": f"{UDP_PODS} app=one-way check=default "
+        f"fault={'|'.join(SEEN_BY_NODE)} second=none|app-killed|drain",
+    },
+)
 # The number of backends in the clients' region, and the other regions with one.
 choice("traffic", "near", "2 1 3", {"0": "far!=none"})
 choice("traffic", "far", "all none", {"all": "regions!=1", "last": "regions=3|4"})

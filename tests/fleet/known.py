@@ -123,15 +123,7 @@ OF_LAST_RELEASE = [
         leaves_heir_without_example,
     ),
 ]
-OF_THIS_RELEASE = [
-    Known(
-        "without hostPID or a check, no node sees that a pod loses one-way datagrams",
-        "promise 1[57]: ",
-        lambda case: case.has("place=kubernetes pods=hidden app=one-way check=default")
-        and not (case.fault.group or case.fault.hits_all)
-        and not case.has("fault=app-killed|app-quits second=none|app-killed|drain"),
-    ),
-]
+OF_THIS_RELEASE = []
 
 
 def find(case, error):

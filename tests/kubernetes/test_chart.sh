@@ -30,6 +30,7 @@ restart_all_at_once() { kc -n edge delete pods -l app.kubernetes.io/component=no
 are_not_ready() { [ "$(kc -n edge get daemonset edge -o 'jsonpath={.status.numberReady}')" != 2 ]; }
 tunnel_pods() { kc -n edge get pods -l app.kubernetes.io/component=wireguard -o 'jsonpath={.items[*].metadata.uid}'; }
 permissions() { kc auth can-i --list --no-headers "--as=system:serviceaccount:$1" | tr -s ' ' | sort; } # NAMESPACE:ACCOUNT
+sharing_processes() { kc -n edge get daemonsets -o 'jsonpath={.items[?(@.spec.template.spec.hostPID)].metadata.name}'; }
 lacks_wireguard() { ! lab_in k1 sh -c 'ip link add probe type wireguard && ip link del probe' 2>/dev/null; }
 render() { kube_helm template edge "$CHART" --set "image=$IMAGE,region=home,allow={a/b},token=t" "$@"; }
 
@@ -72,12 +73,15 @@ ok '... and refuses to guess beside the node' fails_with 'the container that run
 
 # ---- privileges
 
-ok 'no container is privileged' is "$(kc -n edge get daemonsets -o yaml | grep -cE 'privileged|SYS_ADMIN|hostPID')" 0
+ok 'no container is privileged' is "$(kc -n edge get daemonsets -o yaml | grep -cE 'privileged|SYS_ADMIN|SYS_PTRACE')" 0
+ok 'only the pods of edged see the processes of the node' is "$(sharing_processes)" edge
 ok 'edged and edgekube have no capabilities' is \
 	"$(on k1 sh -c 'for p in $(pgrep -x "edged|edgekube"); do grep CapPrm /proc/$p/status; done' | xargs)" \
 	'CapPrm: 0000000000000000 CapPrm: 0000000000000000'
 ok 'edgekube sees no key and no token of edge' is "$(in_pod k1 edgekube ls -A /etc/edge /var/lib/edge /run/wireguard /run/secrets | xargs)" \
 	'/etc/edge: /run/secrets: kubernetes.io /run/wireguard: /var/lib/edge:'
+ok '... nor through the process of edged' fails_with 'Permission denied' \
+	in_pod k1 edgekube ls "/proc/$(on k1 pgrep -xo edged)/root/etc/edge"
 ok 'the daemons see no token of Kubernetes' fails_with 'No such file' in_pod k1 edge ls /run/secrets
 ok 'the service account has four permissions' is "$(comm -13 <(permissions edge:default) <(permissions edge:edge) | xargs)" \
 	'endpointslices.discovery.k8s.io [] [] [list watch] events [] [] [create] services [] [] [list watch] services/status [] [] [patch]'
@@ -90,8 +94,10 @@ tunnels=$(tunnel_pods)
 ok 'a restart loses nothing' loses_nothing restart
 ok 'a restart of all pods at once loses nothing' loses_nothing restart_all_at_once
 ok 'an upgrade of the image and the settings loses nothing' loses_nothing \
-	chart_upgrade --set 'image=localhost/edge:next,allow={default/web,shop/*},ephemeral=5s' --set-string $'settings=[monitor]\nlisten = off'
+	chart_upgrade --set 'image=localhost/edge:next,allow={default/web,shop/*},ephemeral=5s,hostPID=false' \
+	--set-string $'settings=[monitor]\nlisten = off'
 ok '... applies them' like "$(in_pod k2 edge cat /etc/edge/edge.conf)" '*ephemeral = 5s*listen = off*allow = shop/[*]*'
+ok '... hides the processes of the node' is "$(sharing_processes)" ''
 ok '... and keeps the pods of wireguard-go' is "$(tunnel_pods)" "$tunnels"
 if lacks_wireguard; then
 	replace_tunnels() { kc -n edge delete pods -l app.kubernetes.io/component=wireguard && serves k1 && serves k2; }

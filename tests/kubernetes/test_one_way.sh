@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# With the chart's value hostPID, the senders of a log service leave a pod that loses their datagrams. The service has no health check.
+# With the chart's defaults, the senders of a log service leave a pod that loses their datagrams. The service has no health check.
 # It prints the times. With SPEED_LIMITS=1, each must be below 10 s.
 # shellcheck source=tests/kubernetes/chart.sh
 . tests/kubernetes/chart.sh
@@ -54,7 +54,7 @@ for node in k1 k2; do
 	kc rollout status deployment/web-$node --timeout 180s >/dev/null
 	POD[$node]=$(kc get pods -l app=web-$node -o name)
 done
-ok 'helm install with hostPID makes the nodes ready' chart_install home --set hostPID=true
+ok 'helm install makes the nodes ready' chart_install home
 [ $tap_bad -eq 0 ] || tap_end
 chart_service web '{"selector": {"serves": "web"}}'
 ok 'EXTERNAL-IP appears' soon has_external_ip

@@ -30,8 +30,8 @@ settings: ""
 wireguardImage: ""
 # An admission policy keeps Services from giving up node ports while a pod of edge is not ready.
 guardNodePorts: true
-# Lets edge see whether pods get and read the datagrams of one-way UDP services. It also exposes the node's processes to edge's pod.
-hostPID: false
+# Lets edge see whether pods get and read the datagrams of one-way UDP services. With false, such a pod needs a readiness probe.
+hostPID: true
 
 nodeSelector: {}
 tolerations:

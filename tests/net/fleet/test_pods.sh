@@ -1,29 +1,29 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# The fleet trial with faults behind Kubernetes node ports, where a worker normally sees no socket.
+# The fleet trial with faults behind Kubernetes node ports, where a worker sees only the sockets of one-way pods.
 # Alone: it measures how soon clients are served again
 # Long: each fault lasts 16 s
 faults=(
 	app-killed
-	'app-killed,protocol=udp,app=one-way'
-	'app-killed,protocol=udp,app=one-way,vip=shared,scope=region'
-	'app-mute,protocol=udp,rate=busy'
+	app-killed,pods={visible,hidden-unchecked},protocol=udp,app=one-way
+	'app-killed,protocol=udp,app=one-way,vip=shared,scope=region,pods=hidden-unchecked'
+	'app-mute,protocol=udp,rate=busy,pods=hidden'
 	'bridge-drop,check=tcp'
 	route-blackhole
 	output-drop-body
 	egress-drop-body,family=6
 	bridge-port-removed,scope=most,second=drain,near=3,far=none,clients=one,hash=source,weight=canary,draw={2,3}
-	'route-on-link,protocol=udp,check=request'
-	'rp-filter,protocol=udp,app=one-way,clients=one,check=request'
+	'route-on-link,protocol=udp,check=request,pods=hidden'
+	'rp-filter,protocol=udp,app=one-way,clients=one,check=request,pods=hidden-checked'
 	'vpn-split,family=6'
 	'pods-unready,hash=source,clients=one,app=long'
 	'guard-restores,app=long'
-	'calm-only-protocol-scan,protocol=udp'
+	'calm-only-protocol-scan,protocol=udp,pods=hidden'
 	calm-only-allow-list-drop
-	'calm-allow-list-reject,protocol=udp,app=one-way'
-	{input-drop-one-port,'bridge-drop,family=6',calm-only-network-policy},protocol=udp,app=one-way,pods=visible
-	'calm-only-network-policy,protocol=udp,pods=visible'
-	calm-only-allow-list-reject,protocol=udp,vip=shared,pods=visible,check=request,draw={1,2,3,4}
+	'calm-allow-list-reject,protocol=udp,app=one-way,pods=hidden-unchecked'
+	{input-drop-one-port,'bridge-drop,family=6',calm-only-network-policy},protocol=udp,app=one-way
+	'calm-only-network-policy,protocol=udp'
+	calm-only-allow-list-reject,protocol=udp,vip=shared,check=request,draw={1,2,3,4}
 )
 # The pods' refusals must not hide the send errors of an application on their host.
 neighbours='fault=postrouting-drop,protocol=udp,check=request place=kubernetes,fault=app-quits,scope=region,far=none'
