@@ -17,7 +17,8 @@ DESTDIR ?=
 SAN     ?=
 WERROR  ?= $(if $(CI),-Werror)
 
-CC     := gcc
+CC     := $(or $(shell packaging/compiler.sh),gcc)
+# It compiles the BPF programs.
 CLANG  := clang
 OUT    := build/$(if $(SAN),$(SAN),std)
 BIN    := $(OUT)
@@ -46,15 +47,22 @@ CC_MACROS  := $(shell $(CC) $(OPT_CFLAGS) -dM -E -x c /dev/null 2>/dev/null | cu
 unless_macro = $(if $(filter $(1),$(CC_MACROS)),,$(2))
 HARDEN_CFLAGS := $(strip $(call unless_macro,__PIE__,-fPIE) $(if $(SAN),, \
                  $(call unless_macro,__SSP_STRONG__ __SSP_ALL__,-fstack-protector-strong) \
-                 $(if $(filter __OPTIMIZE__,$(CC_MACROS)),$(call unless_macro,_FORTIFY_SOURCE,-D_FORTIFY_SOURCE=2))))
+                 $(if $(filter __OPTIMIZE__,$(CC_MACROS)),$(call unless_macro,_FORTIFY_SOURCE,-D_FORTIFY_SOURCE=3))))
 HARDEN_LDFLAGS := -pie -Wl,-z,relro,-z,now,-z,noexecstack
+# Without its option, GCC lets {0} clear only a union's first member. clang clears all of it, but warns where a float is a condition.
+LANGUAGE_CFLAGS := -std=gnu23 $(if $(filter __clang__,$(CC_MACROS)),-Wno-float-conversion,-fzero-init-padding-bits=all)
+# Only a recipe that compiles expands this, so `make deps` needs no compiler.
+CC_IS_NEW := $(shell packaging/compiler.sh '$(CC)')
+require_compiler = $(if $(CC_IS_NEW),,$(error got the compiler '$(CC)' ($(or $(shell $(CC) -dumpversion 2>/dev/null),not installed)), \
+                   expected GCC 16 or clang 22, or newer. `make deps` installs clang-22))
 # A program ends where a sanitizer finds something, so that its test fails.
-ALL_CFLAGS = -std=gnu11 $(OPT_CFLAGS) $(HARDEN_CFLAGS) $(WARN) -D_GNU_SOURCE -iquote . -iquote $(OUT) \
+ALL_CFLAGS = $(require_compiler)$(OPT_CFLAGS) $(HARDEN_CFLAGS) $(WARN) $(LANGUAGE_CFLAGS) -D_GNU_SOURCE -iquote . -iquote $(OUT) \
              $(if $(SAN),-fsanitize=$(SAN) -fno-sanitize-recover=undefined -fno-omit-frame-pointer) $(PKG_CFLAGS)
 ALL_LDFLAGS = $(LDFLAGS) $(HARDEN_LDFLAGS) $(if $(SAN),-fsanitize=$(SAN))
 # The BPF programs use the kernel headers and the memory barriers of the machine that CC compiles for.
 ARCH_INC := $(shell $(CC) -print-sysroot 2>/dev/null)/usr/include/$(shell $(CC) -print-multiarch 2>/dev/null || gcc -print-multiarch)
-BPF_CFLAGS := -O2 -g -Wall -Wenum-compare-conditional $(WERROR) -target bpf -mcpu=v3 \
+# Before version 18, clang calls C23 "2x".
+BPF_CFLAGS := -std=gnu2x -O2 -g -Wall -Wenum-compare-conditional $(WERROR) -target bpf -mcpu=v3 \
               $(if $(filter __x86_64__,$(CC_MACROS)),-D__TARGET_ARCH_x86) -iquote . -I$(ARCH_INC)
 
 Q := $(if $(V),,@)

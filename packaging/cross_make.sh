@@ -17,11 +17,14 @@ arm64) triplet=aarch64-linux-gnu ;;
 	;;
 esac
 sysroot=$(realpath -m "${VM_CACHE:-build/vm}/$arch-sysroot")
-packaging/deps.sh "$triplet-gcc:gcc-${triplet/_/-}"
+packaging/deps.sh "$triplet-ld:binutils-${triplet/_/-}"
 packaging/unpack.sh "$arch" "$sysroot"
 
-# Without -B and -isystem, gcc prefers a C library that is installed beside it.
-compiler="$triplet-gcc --sysroot=$sysroot -B$sysroot/usr/lib/$triplet -isystem $sysroot/usr/include/$triplet -isystem $sysroot/usr/include"
+candidates=("$triplet-gcc" "clang-22 --target=$triplet")
+[ "$arch" != "$(dpkg --print-architecture)" ] || candidates=(gcc gcc-16 "${candidates[@]}")
+compiler=$(packaging/compiler.sh "${candidates[@]}")
+# Without -B and -isystem, a compiler prefers a C library that is installed beside it.
+compiler+=" --sysroot=$sysroot -B$sysroot/usr/lib/$triplet -isystem $sysroot/usr/include/$triplet -isystem $sysroot/usr/include"
 export PKG_CONFIG_SYSROOT_DIR=$sysroot PKG_CONFIG_LIBDIR=$sysroot/usr/lib/$triplet/pkgconfig:$sysroot/usr/share/pkgconfig
 # The lock keeps `make deb tarball` from compiling each file twice at once.
 mkdir -p build

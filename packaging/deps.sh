@@ -7,7 +7,7 @@ set -u
 
 # What shows that a thing is there (a command, or a file), and the package that brings it.
 needs='
-gcc:gcc make:make clang:clang bpftool:bpftool pkg-config:pkg-config git:git
+gcc:gcc make:make clang:clang clang-22:clang-22 bpftool:bpftool pkg-config:pkg-config git:git
 /usr/include/bpf/libbpf.h:libbpf-dev /usr/include/libelf.h:libelf-dev /usr/include/zlib.h:zlib1g-dev
 /usr/include/uv.h:libuv1-dev /usr/include/msgpack.h:libmsgpack-dev /usr/include/sqlite3.h:libsqlite3-dev
 /usr/include/cmocka.h:libcmocka-dev /usr/include/sodium.h:libsodium-dev /usr/include/uthash.h:uthash-dev
@@ -16,7 +16,7 @@ curl-config:libcurl4-openssl-dev /usr/include/ini.h:libinih-dev /usr/include/jan
 ip:iproute2 tc:iproute2 wg:wireguard-tools wireguard-go:wireguard-go nsd:nsd dnsperf:dnsperf kdig:knot-dnsutils
 nginx:nginx-light /usr/lib/nginx/modules/ngx_stream_module.so:libnginx-mod-stream tcpdump:tcpdump tshark:tshark nft:nftables socat:socat curl:curl jq:jq bc:bc pgrep:procps
 ping:iputils-ping traceroute:traceroute ethtool:ethtool iperf3:iperf3 openssl:openssl in.tftpd:tftpd-hpa /usr/include/ngtcp2/ngtcp2_crypto_gnutls.h:libngtcp2-crypto-gnutls-dev /usr/include/ngtcp2/ngtcp2.h:libngtcp2-dev
-/usr/include/gnutls/gnutls.h:libgnutls28-dev clang-format:clang-format clang-tidy:clang-tidy shellcheck:shellcheck nsenter:util-linux bird:bird2
+/usr/include/gnutls/gnutls.h:libgnutls28-dev clang-format:clang-format clang-tidy-22:clang-tidy-22 shellcheck:shellcheck nsenter:util-linux bird:bird2
 zsh:zsh llvm-objdump:llvm dpkg-shlibdeps:dpkg-dev /etc/protocols:netbase
 python3:python3 black:black flake8:flake8
 '

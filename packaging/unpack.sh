@@ -7,7 +7,7 @@
 #
 # The libraries that edge is built with are included, except with --only. `dpkg-query --root=FOLDER` shows the versions.
 set -eu -o pipefail
-libraries=$(echo libc6-dev && grep -oP ':\K(?!dpkg)[a-z0-9-]+-dev\b' packaging/deps.sh)
+libraries=$(printf '%s\n' libc6-dev libgcc-12-dev && grep -oP ':\K(?!dpkg)[a-z0-9-]+-dev\b' packaging/deps.sh)
 if [ "$1" = --only ]; then libraries=libc6 && shift; fi
 arch=$1 dir=$(realpath -m "$2")
 mapfile -t packages < <(printf '%s\n' "$libraries" "${@:3}" | sort -u)

@@ -90,7 +90,7 @@ test: deps
 .PHONY: test-deps
 test-deps:
 	-$(Q)packaging/deps.sh /usr/lib/frr/bgpd:frr chromium:chromium promtool:prometheus /usr/include/pcre2.h:libpcre2-dev \
-		/usr/lib/$$(gcc -print-multiarch)/faketime/libfaketimeMT.so.1:libfaketime aarch64-linux-gnu-gcc:gcc-aarch64-linux-gnu \
+		/usr/lib/$$(gcc -print-multiarch)/faketime/libfaketimeMT.so.1:libfaketime aarch64-linux-gnu-ld:binutils-aarch64-linux-gnu \
 		$(if $(filter __x86_64__,$(CC_MACROS)),qemu-system-x86_64:qemu-system-x86) depmod:kmod cpio:cpio ansible-lint:ansible-lint
 
 test-long: ## all other tests: sanitizers, emulated kernels, long simulations, soaks, slow scenarios, lint of the history
@@ -174,10 +174,11 @@ fuzz-replay: $(FUZZ)
 
 # New inputs that find something new are kept in build/fuzz/NAME, what fails in build/fuzz.
 FUZZ_S  ?= 60
+INSTALL_CLANG_RUNTIME := packaging/deps.sh /usr/lib/llvm-22/lib/clang/22/include/fuzzer:libclang-rt-22-dev
 FUZZ_OF := $(patsubst $(OUT)/tests/fuzz/fuzz_%,%,$(FUZZ))
 fuzz: ## libFuzzer on each decoder for FUZZ_S seconds (60; F=name: one)
-	$(Q)packaging/deps.sh "$$($(CLANG) -print-resource-dir)/include/fuzzer:libclang-rt-dev"
-	$(Q)$(MAKE) --no-print-directory CC=$(CLANG) SAN=fuzzer-no-link,address,undefined CFLAGS="-O1 -g -w" fuzz-run
+	$(Q)$(INSTALL_CLANG_RUNTIME)
+	$(Q)$(MAKE) --no-print-directory CC=clang-22 SAN=fuzzer-no-link,address,undefined CFLAGS="-O1 -g -w" fuzz-run
 .PHONY: fuzz-run
 fuzz-run: $(addprefix $(OUT)/fuzz/,$(or $(F),$(FUZZ_OF)))
 	$(Q)for f in $(or $(F),$(FUZZ_OF)); do \
@@ -191,11 +192,13 @@ fuzz-run: $(addprefix $(OUT)/fuzz/,$(or $(F),$(FUZZ_OF)))
 .PHONY: asan-build
 asan-build: $(BPF_SKEL)
 ifeq ($(SAN),)
+	$(Q)$(if $(filter clang-22,$(CC)),$(INSTALL_CLANG_RUNTIME))
 	$(Q)$(MAKE) --no-print-directory SAN=address,undefined CFLAGS="-O1 -g1" asan-tests
 endif
 .PHONY: asan-tests
 asan-tests: $(UNIT) $(filter-out $(MEASURES),$(SIM))
 asan: ## unit and simulator tests under ASan and UBSan
+	$(Q)$(if $(filter clang-22,$(CC)),$(INSTALL_CLANG_RUNTIME))
 	$(Q)$(MAKE) --no-print-directory SAN=address,undefined CFLAGS="-O1 -g1" check-unit check-sim
 
 test-vm: ## run CMD='...' on Debian's own kernel, emulated (SYSTEMD=1: under systemd; LIMIT=seconds, 600); how: tests/vm/vm.sh
@@ -323,6 +326,10 @@ $(OUT)/lab/%: $(OUT)/tests/lab/%.o
 # Test cases compile four times as fast without optimisation. The product, the fixtures and the simulator keep it.
 CASE_CFLAGS = -O0 -U_FORTIFY_SOURCE $(ASAN_CALLS)
 $(OUT)/tests/unit/%.o $(OUT)/tests/bpf/%.o: ALL_CFLAGS += $(CASE_CFLAGS)
+# clang's versions of these warnings also object to short initialisers, to enums in arithmetic and to strings over several lines.
+ifneq ($(filter __clang__,$(CC_MACROS)),)
+$(OUT)/tests/%.o: ALL_CFLAGS += -Wno-conversion -Wno-missing-field-initializers -Wno-string-concatenation
+endif
 ifeq ($(CC) $(OUT),gcc $(ASAN_OUT))
 # ASan makes the same checks through calls. Calls compile faster and run slower, which suits code that runs briefly.
 ASAN_CALLS := --param asan-instrumentation-with-call-threshold=0

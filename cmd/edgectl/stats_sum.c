@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Adds up the results of `stats` from several nodes. */
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,7 +16,7 @@ static void add_value(json_t *to, const char *key, const json_t *value)
 		json_object_set_new(to, key,
 				    json_real(json_number_value(old) + json_real_value(value)));
 	else if (json_is_integer(value) &&
-		 !__builtin_add_overflow(json_integer_value(old), json_integer_value(value), &sum))
+		 !ckd_add(&sum, json_integer_value(old), json_integer_value(value)))
 		json_object_set_new(to, key, json_integer(sum));
 }
 

@@ -6,5 +6,5 @@ set -eu
 out=${OUT:-build/std}
 mkdir -p "$out/tests/bpf"
 read -ra flags < <(pkg-config --cflags --libs libbpf)
-gcc -O2 -Wall -iquote . -iquote "$out" -o "$out/tests/bpf/stats" tests/bpf/stats.c edge/forwarder/loader/kernel.c "${flags[@]}" -lelf -lz
+"$(packaging/compiler.sh)" -std=gnu23 -O2 -Wall -iquote . -iquote "$out" -o "$out/tests/bpf/stats" tests/bpf/stats.c edge/forwarder/loader/kernel.c "${flags[@]}" -lelf -lz
 exec "$out/tests/bpf/stats"

@@ -42,6 +42,7 @@ static void connect_client(void)
 	bytes = ip_to_sockaddr(&connection.dst, PORT, &name);
 	listener = live_app_open(f->number, SOCK_STREAM, PORT);
 	client = socket(name.ss_family, SOCK_STREAM, 0);
+	/* NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): -1 fails the assertion */
 	assert_int_equal(connect(client, (struct sockaddr *)&name, bytes), 0);
 	assert_int_equal(getsockname(client, (struct sockaddr *)&name, &bytes), 0);
 	connection.sport = ntohs(((struct sockaddr_in *)&name)->sin_port);
@@ -57,6 +58,7 @@ static void disconnect(void)
 	close(server);
 	close(client);
 	close(listener);
+	/* NOLINTNEXTLINE(bugprone-command-processor): a fixed command */
 	assert_int_equal(system("nft flush ruleset"), 0);
 }
 
@@ -109,6 +111,7 @@ static void test_look_when_a_body_is_dropped_then_the_socket_is_sending(void **s
 
 		f = &families[i / 2];
 		connect_client();
+		/* NOLINTNEXTLINE(bugprone-command-processor): fixed commands */
 		assert_int_equal(system(rules[i % 2]), 0);
 		exchange_small_packets();
 		before = look();

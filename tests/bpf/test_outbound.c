@@ -81,7 +81,7 @@ static struct pkt_spec reply(const struct cell *c, const char *to, uint16_t port
 				 .tcp_flags = TH_SYN | TH_ACK};
 }
 
-static struct pkt_spec unreachable(const struct cell *c, const struct pkt_spec *quote)
+static struct pkt_spec icmp_error(const struct cell *c, const struct pkt_spec *quote)
 {
 	static uint8_t message[PKT_MAX];
 	bool is_v6 = c->slot == BF_SVC_BRIDGE6;
@@ -142,7 +142,7 @@ static void test_edge_when_block_is_another_nodes_then_not_sent(void **state)
 
 	for (const struct cell *c = cells; c < cells + CELLS; c++) {
 		struct pkt_spec p = sent(c, c->vip, BLOCK_LO), in = reply(c, c->vip, BLOCK_LO);
-		struct pkt_spec error = unreachable(c, &in);
+		struct pkt_spec error = icmp_error(c, &in);
 
 		declare(b, c, 0, false);
 		p.gre_key = error.gre_key = DP_GRE_KEY(DP_GRE_F_REPLY, 0);
@@ -464,13 +464,13 @@ static void test_error_when_about_a_flow_then_translated(void **state)
 		declare(b, c, BF_NODE_V4, false);
 		outside = sent(c, c->vip, begin(b, c, OWN_PORT));
 		assert_null(icmp_read(
-			run(b, BF_MESH_IN, unreachable(c, &outside), DP_R_ICMP_DELIVERED), &error));
+			run(b, BF_MESH_IN, icmp_error(c, &outside), DP_R_ICMP_DELIVERED), &error));
 		assert_null(icmp_quotes(&error, &inside));
 		outside.dport++;
-		run(b, BF_MESH_IN, unreachable(c, &outside), DP_R_OUTBOUND_NO_FLOW);
+		run(b, BF_MESH_IN, icmp_error(c, &outside), DP_R_OUTBOUND_NO_FLOW);
 		inside = reply(c, c->guest, OWN_PORT);
 		outside = reply(c, c->vip, outside.sport);
-		assert_null(icmp_read(run(b, BF_BR_IN, unreachable(c, &inside), DP_R_ICMP_BACK),
+		assert_null(icmp_read(run(b, BF_BR_IN, icmp_error(c, &inside), DP_R_ICMP_BACK),
 				      &error));
 		assert_null(icmp_quotes(&error, &outside));
 	}

@@ -77,14 +77,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	const uint8_t *zero = size ? memchr(data, 0, size) : NULL;
 	const uint8_t *buf = zero ? zero + 1 : data;
-	size_t len = (size_t)(data + size - buf), at = 0;
+	size_t len = (size_t)(data + size - buf);
 	struct mp_reader r;
 
 	mp_reader_init(&r, buf, len);
 	if (mp_check(buf, len) == 0 && (mp_skip(&r) || !mp_at_end(&r)))
 		abort();
 	mp_reader_init(&r, buf, len);
-	for (const uint8_t *p = data; zero && p < zero; p++, at++) {
+	for (const uint8_t *p = data; zero && p < zero; p++) {
 		const uint8_t *before = r.p;
 
 		(void)mp_peek(&r);

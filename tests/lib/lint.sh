@@ -50,5 +50,5 @@ done
 tests/lib/check_bpf_work.py || bad=1
 tests/lib/check_docs.sh || bad=1
 tests/lib/check_claims.py || bad=1
-if ! tests/lib/lint_new.sh "$@" && is_reference clang-tidy 'version 14\.' && is_reference shellcheck '^version: 0\.9\.'; then bad=1; fi
+if ! tests/lib/lint_new.sh "$@" && is_reference shellcheck '^version: 0\.9\.'; then bad=1; fi
 exit $bad

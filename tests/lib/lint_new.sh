@@ -14,7 +14,7 @@ if ! git rev-parse -q --verify "$base^{commit}" >/dev/null 2>&1; then
 		"which is not here (a tarball, or a shallow clone: git fetch --unshallow)"
 	exit 0
 fi
-for tool in clang-tidy shellcheck; do
+for tool in clang-tidy-22 shellcheck; do
 	command -v $tool >/dev/null || { echo "lint: $tool is not installed (make deps)"; exit 1; }
 done
 
@@ -53,15 +53,15 @@ new_lines() {
 		END { finish() }'
 }
 
-cflags="-std=gnu11 -D_GNU_SOURCE -DEDGE_VERSION=__TIME__ -iquote . -iquote $out
+cflags="-std=gnu23 -D_GNU_SOURCE -DEDGE_VERSION=__TIME__ -iquote . -iquote $out
 	$(pkg-config --cflags libbpf libuv msgpack sqlite3 libsodium inih jansson libmnl 2>/dev/null)"
-bpf_cflags="-target bpf -mcpu=v3 -iquote . -I/usr/include/$(gcc -print-multiarch)"
+bpf_cflags="-std=gnu23 -target bpf -mcpu=v3 -iquote . -I/usr/include/$(gcc -print-multiarch)"
 
 tidy() { # FILE FLAGS FILTER
 	local found
 	# A shallow search finds what a deep one does in this code, in a quarter of the time.
 	# shellcheck disable=SC2086 # flags are words
-	found=$(clang-tidy --quiet --line-filter="$3" "$1" -- -x c $2 -Xclang -analyzer-config -Xclang mode=shallow 2>&1) && return
+	found=$(clang-tidy-22 --quiet --line-filter="$3" "$1" -- -x c $2 -Xclang -analyzer-config -Xclang mode=shallow 2>&1) && return
 	grep -vE '^[0-9]+ (warning|error).*(generated|treated)|^Error while processing' <<<"$found" | sed "s|^$PWD/||"
 	return 1
 }
@@ -96,7 +96,7 @@ look() { # FILE FIRST-LAST...
 		case $file in bpf/*.h | *.bpf.c) flags=$bpf_cflags ;; esac
 		filter="[{\"name\":\"$file\",\"lines\":[$(printf '[%s],' "${@:2}" | tr - , | sed 's/,$//')]}]"
 		# shellcheck disable=SC2046,SC2086 # flags and paths are words
-		digest=$({ echo "$tidy_version $flags $filter"; cat .clang-tidy $(clang $flags -MM -MG -x c "$file" | tr -d '\\' | cut -d: -f2-); } 2>&1 | sha256sum)
+		digest=$({ echo "$tidy_version $flags $filter"; cat .clang-tidy $(clang-22 $flags -MM -MG -x c "$file" | tr -d '\\' | cut -d: -f2-); } 2>&1 | sha256sum)
 		[ -e "$passed/${digest%% *}" ] || tidy "$file" "$flags" "$filter" || return
 		;;
 	*)
@@ -109,7 +109,7 @@ look() { # FILE FIRST-LAST...
 
 mkdir -p "$passed"
 find "$passed" -type f -mtime +30 -delete
-tidy_version=$(clang-tidy --version)
+tidy_version=$(clang-tidy-22 --version)
 outlines=$(mktemp -d)
 trap 'rm -rf "$outlines"' EXIT
 for library in $(git ls-files tests/{lab,lib,net}/'*.sh' ':!*/test_*.sh'); do

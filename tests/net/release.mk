@@ -3,6 +3,10 @@
 include $(dir $(lastword $(MAKEFILE_LIST)))../lib/fast_build.mk
 $(OUT)/bpf/dp.bpf.o: BPF_CFLAGS += $(FAST_BPF_CFLAGS)
 
+# The releases expect {0} to clear a whole union. Since version 15, GCC needs an option for that.
+CLEAR_UNIONS := $(shell $(CC) -fzero-init-padding-bits=all -E -x c /dev/null >/dev/null 2>&1 && echo -fzero-init-padding-bits=all)
+ALL_CFLAGS += $(CLEAR_UNIONS)
+
 # Without optimisation, the compiler spends half of its time on headers.
 # Most files in the folder of each header below include that header, so it is precompiled for the whole folder.
 PRECOMPILED := edge/agent/agent.h cmd/control/internal.h edge/forwarder/forwarder.h gossip/core/core.h \

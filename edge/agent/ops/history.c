@@ -206,7 +206,7 @@ int agent_history_write(const struct agent_changes *c, struct history_item *item
 	const struct agent_request *q = c->request;
 	struct agent *a = c->agent;
 	const struct history *h = &a->ops->history;
-	struct history_entry e = {.type = c->type,
+	struct history_entry e = {.type = (uint8_t)c->type,
 				  .refers = c->refers,
 				  .guard_s = q->guard_s,
 				  .command_hash = q->command_hash,
@@ -228,7 +228,7 @@ int agent_history_write(const struct agent_changes *c, struct history_item *item
 	memcpy(e.node, a->cfg.self.name, sizeof(e.node));
 	memcpy(e.author, q->author, sizeof(e.author));
 	memcpy(e.message, q->message, sizeof(e.message));
-	e.head.topic = topic_of(h, &e);
+	e.head.topic = (uint8_t)topic_of(h, &e);
 	note_bindings(c, &e);
 	err = history_entry_encode(&e, &body);
 	if (!err && !(e.left_out && e.guard_s))

@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* One UDP service in virtual time. Random clients follow the real lookup table, and the real verdicts change that table.
- * Every probe passes, so only the clients' flows can show a fault. Include cmocka.h first. */
+ * Every probe passes, so only the clients' flows can show a fault. */
 #ifndef TESTS_UNIT_EDGE_FAILOVER_WORLD_H
 #define TESTS_UNIT_EDGE_FAILOVER_WORLD_H
 
 #include <ctype.h>
 #include <netinet/in.h>
+#include <setjmp.h>
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include <cmocka.h>
 
 #include "edge/route/yield.h"
 #include "edge/verdict/exam.h"

@@ -84,6 +84,7 @@ static void open_connection(struct stream s, struct verdict_traffic *t,
 	uint16_t tag = verdict_client_tag(&c.client);
 
 	assert_true(id < CONNECTIONS_MAX);
+	/* NOLINTNEXTLINE(clang-analyzer-security.ArrayBound): a failed assertion ends the case */
 	w.socket[id].fate = s.fate;
 	w.socket[id].began_ms = w.now_ms;
 	t->sign[DP_SIGN_OPENED] = t->sign[DP_SIGN_ACCEPTED] = t->sign[DP_SIGN_REQUEST] += 1;

@@ -257,7 +257,7 @@ static int member_cb(const struct store_member *m, void *arg)
 static void test_members_and_numbers_when_reopened_then_the_same(void **state)
 {
 	struct store *s = open_store(false);
-	struct store_member m = {.name = "edge-with-the-longest-name-31chr",
+	struct store_member m = {.name = "edge-with-the-longest-name-31ch",
 				 .region = "ams",
 				 .port = 65535,
 				 .has_forwarder = true,
@@ -268,7 +268,6 @@ static void test_members_and_numbers_when_reopened_then_the_same(void **state)
 	uint64_t v;
 
 	(void)state;
-	m.name[31] = 0;
 	m.id.b[0] = 1;
 	memset(m.ip, 0xfe, sizeof(m.ip));
 	memset(m.pub, 7, sizeof(m.pub));
