@@ -261,7 +261,7 @@ static int request_cb(const struct fwd_msg *msg, uint64_t peer, struct err *e, v
 	return rc < 0 ? rc : 1;
 }
 
-/* What is wrong, or a frame to look at; nothing is sent and nothing changes. */
+/* The reply has no data if netfilter does not know the connection. */
 static int translate(struct keeper *k, const struct fwd_msg *msg, struct fwd_msg *reply,
 		     struct err *e)
 {
@@ -278,6 +278,7 @@ static int translate(struct keeper *k, const struct fwd_msg *msg, struct fwd_msg
 	return 0;
 }
 
+/* What is wrong, or a frame to look at; nothing is sent and nothing changes. */
 static int look_cb(const struct fwd_msg *msg, struct fwd_msg *reply, struct err *e, void *arg)
 {
 	struct keeper *k = arg;
