@@ -236,15 +236,16 @@ static float recall_legacy(struct verdict_port *p, uint64_t now_ms)
 
 static struct verdict_share judge_share(const struct verdict_port *p, float legacy, uint64_t now_ms)
 {
-	struct verdict_share s;
+	struct verdict_share s, heir;
 
 	if (p->fault)
 		return verdict_history_retry(p->history, retry_share(p), &p->proof, now_ms);
-	s = verdict_history_inherit(p->history, legacy, now_ms);
-	if (s.shortfall)
-		return s;
+	heir = verdict_history_inherit(p->history, legacy, now_ms);
 	s = verdict_history_judge(p->history, legacy, 1, now_ms);
 	s.is_inherited = legacy && s.has_fallen && s.is_loss && s.is_witnessed;
+	/* `heir` covers all flows since a pause, so those that were served at first can hide a later fall. */
+	if (heir.shortfall && !(s.has_fallen && verdict_share_is_proven(&s, false)))
+		return heir;
 	return p->sibling.left_share ? judge_successor(p, s, now_ms) : s;
 }
 

@@ -20,6 +20,24 @@ static void test_the_flows_of_a_failed_sibling_do_not_count_as_added_junk(void *
 	assert_true(verdict_falls_short(&port));
 }
 
+static void test_flows_that_an_heir_has_served_before_hide_no_partial_loss(void **state)
+{
+	struct verdict_flows flow = {.counts.asked = 1, .witnesses = 1, .is_usual = true};
+
+	(void)state;
+	begin(UDP | FRESH);
+	for (unsigned ms = 0; ms < 4000; ms += STEP_MS)
+		serve(0);
+	for (unsigned i = 1; i < 20; i++) {
+		flow.counts.served = i % 5 == 0;
+		verdict_history_add(&history, &flow, now_ms += STEP_MS);
+	}
+	port.sibling.legacy = 1;
+	verdict_compare(&port, now_ms);
+	assert_true(verdict_falls_short(&port));
+	assert_int_equal(port.share.served, 3);
+}
+
 static void test_pinned_clients_of_a_sibling_that_has_restarted_are_no_added_junk(void **state)
 {
 	const struct verdict_flows more = {.counts.asked = 10, .witnesses = 10, .is_usual = true};
@@ -320,6 +338,7 @@ int main(void)
 		cmocka_unit_test(test_the_flows_of_a_failed_sibling_do_not_count_as_added_junk),
 		cmocka_unit_test(
 			test_a_brief_past_without_long_polls_does_not_shield_a_silent_heir),
+		cmocka_unit_test(test_flows_that_an_heir_has_served_before_hide_no_partial_loss),
 		cmocka_unit_test(test_handshakes_of_pinned_junk_do_not_fail_an_idle_backend),
 		cmocka_unit_test(test_failed_connections_of_pinned_clients_need_no_candidate),
 		cmocka_unit_test(test_a_stalled_heir_of_a_two_way_service_does_not_read_in_batches),
