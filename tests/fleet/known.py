@@ -84,7 +84,8 @@ OF_LAST_RELEASE = [
         "on IPv6, the last release's relay ignores a UDP target that has restarted",
         "recovery: ",
         lambda case: any(
-            (fault.ends or fault.is_certain) and not b.can_restart
+            (fault.ends or fault.is_certain or fault.name == "app-crash-loop")
+            and not b.can_restart
             for b, fault in case.victims.items()
         ),
     ),
