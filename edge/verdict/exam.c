@@ -452,13 +452,17 @@ static bool has_probe_vanished(const struct verdict_port *p, const struct verdic
 	return sign[DP_SIGN_PROBE_SENT] && !sign[DP_SIGN_PROBE_ANSWERED] && !x->has_arrived;
 }
 
+static bool has_got_nothing(const struct verdict_exam *x)
+{
+	return x->socket == VERDICT_SOCKET_FOUND && !x->udp_received && !x->queued;
+}
+
 static enum fault partial_cause(const struct verdict_port *p, const struct verdict_exam *x)
 {
 	const uint32_t *sign = p->round.sign;
 	bool has_lost_probe = x->is_selective || has_probe_vanished(p, x);
 	bool has_lost_reply = (x->has_arrived && !sign[DP_SIGN_PROBE_ANSWERED]) ||
 			      (p->silence.findings && p->silence.found == FAULT_REPLY_LOST);
-	bool has_got_nothing = x->socket == VERDICT_SOCKET_FOUND && !x->udp_received && !x->queued;
 	/* Rare clients can all come between examinations. */
 	bool has_accepted_most =
 		5 * sign[DP_SIGN_ACCEPTED] > 4 * sign[DP_SIGN_OPENED] ||
@@ -480,7 +484,7 @@ static enum fault partial_cause(const struct verdict_port *p, const struct verdi
 				      x->udp_sent > 1 && unreplied(p, x) == FAULT_REPLY_LOST))
 		return FAULT_REPLY_LOST;
 	if (x->is_guest)
-		return x->filtered || has_got_nothing ? FAULT_BLOCKED : FAULT_PARTIAL;
+		return x->filtered || has_got_nothing(x) ? FAULT_BLOCKED : FAULT_PARTIAL;
 	return has_lost_probe && !(x->is_answer_due && x->has_arrived) ? FAULT_BLOCKED
 								       : FAULT_PARTIAL;
 }
@@ -560,8 +564,10 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 		return partial_cause(p, x);
 	if (x->is_selective)
 		return blocks_usual_clients(p, x) ? FAULT_BLOCKED : FAULT_NONE;
+	if (p->l4_proto == IPPROTO_UDP && p->silence.findings && p->silence.found)
+		return p->silence.found;
 	if (p->l4_proto == IPPROTO_UDP)
-		return p->silence.findings && p->silence.found ? p->silence.found : unreplied(p, x);
+		return x->is_guest && has_got_nothing(x) ? FAULT_BLOCKED : unreplied(p, x);
 	if (MAX(p->past.accepted_ms, p->past.stuck_ms) < p->share.since_ms || has_accepted_none)
 		return FAULT_NONE;
 	return are_requests_ignored(p) ? FAULT_BLOCKED : FAULT_MUTE;

@@ -316,6 +316,23 @@ static void test_an_earlier_examination_names_the_hop_of_a_container_without_req
 	assert_int_equal(verdict_examine(&port, &one_poll, now_ms).fault, FAULT_REPLY_LOST);
 }
 
+static void test_a_container_that_gets_no_request_is_not_mute_beside_a_late_reply(void **state)
+{
+	(void)state;
+	for (unsigned received = 0; received < 2; received++) {
+		const struct verdict_exam x = {FOUND, .is_guest = true, .udp_received = received,
+					       .udp_sent = 1};
+		uint32_t *sign = port.round.sign;
+
+		begin_shortfall(UDP);
+		port.share.served = 0;
+		sign[DP_SIGN_PROBE_SENT] = 0;
+		sign[DP_SIGN_OPENED] = sign[DP_SIGN_REQUEST] = sign[DP_SIGN_REPLY] = 1;
+		assert_int_equal(verdict_examine(&port, &x, now_ms).fault,
+				 received ? FAULT_MUTE : FAULT_BLOCKED);
+	}
+}
+
 static void test_an_earlier_examination_names_the_hop_of_a_host_without_requests(void **state)
 {
 	const struct scene lost = {.traits = UDP | NO_PROBES | STRANGER,
@@ -602,6 +619,8 @@ int main(void)
 			test_an_earlier_examination_names_the_hop_of_a_host_without_requests),
 		cmocka_unit_test(
 			test_a_host_is_not_blamed_when_its_allow_list_goes_after_the_strangers),
+		cmocka_unit_test(
+			test_a_container_that_gets_no_request_is_not_mute_beside_a_late_reply),
 		cmocka_unit_test(test_send_errors_between_examinations_name_the_hop),
 		cmocka_unit_test(test_the_rate_limit_of_icmp_errors_does_not_acquit_a_nat_rule),
 		cmocka_unit_test(
