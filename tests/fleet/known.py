@@ -123,6 +123,12 @@ OF_LAST_RELEASE = [
         "promise 15: .* names no hop instead of application|promise 17: ",
         leaves_heir_without_example,
     ),
+    Known(
+        "a worker of the last release misses that one of several one-way ports closes",
+        "promise 15: .* names no hop instead of application|promise 17: ",
+        lambda case: case.has("fault=app-closes-one-port protocol=udp app=one-way")
+        and any(b.node.name in case.mesh.old for b in case.victims),
+    ),
 ]
 OF_THIS_RELEASE = []
 
