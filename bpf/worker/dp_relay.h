@@ -149,11 +149,25 @@ __noinline int dp_edge_vouches(__u32 node_num)
 	       (w->pkt.l4_proto == IPPROTO_UDP || (edge && !dp_node_is_up(edge)));
 }
 
+/* Is that node the packet's edge, which offers the row's former owners to a worker that has been cut off? Such a worker may get
+ * packets before it hears that the edge is alive, and its own tables never had those owners. */
+/* Work: reads choice, tunnel. */
+__noinline int dp_edge_offers_formers(__u32 node_idx)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_workers *workers = w ? dp_workers_get(w->choice.svc_idx) : 0;
+
+	return workers && (workers->flags & DP_WORKERS_TRUST_EDGE) &&
+	       node_idx == w->tunnel.from_idx && dp_second_is_search(w) && !dp_second_marks(w);
+}
+
 /* Is that node worth asking for this packet's flow? edged gives a suspect node up by clearing its bit. */
 static __always_inline int dp_hop_may_have(const struct dp_work *w, __u32 node_idx)
 {
 	struct dp_node *node = dp_node_other(node_idx);
 
+	if (node && dp_edge_offers_formers(node_idx))
+		return 1;
 	return node && !dp_hop_is_futile(w, node) &&
 	       (dp_hop_fits(w, node) || dp_edge_vouches(node->node_num)) &&
 	       (dp_node_is_up(node) || dp_edge_names_itself(w, node_idx, node) ||

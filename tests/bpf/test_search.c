@@ -262,6 +262,29 @@ static void test_search_when_row_has_former_owners_then_the_edge_is_asked_for_th
 	}
 }
 
+/* After a repair, the edge's packets can arrive before the news that the edge is alive. */
+static void test_search_when_worker_was_cut_off_then_a_suspect_edge_is_asked(void **state)
+{
+	FOR_UDP(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in = from_edge(c, 40000, 0);
+		struct bf_in marked = packet(c, c->edge, DP_GRE_F_SEARCH, NUM(c->prev));
+
+		bf_set_node_state(b, c->edge, DP_NODE_SUSPECT);
+		set_workers(b, c, c->prev, 0, 0);
+		expect_asked(b, c, &marked, c->prev);
+		bf_flows_clear(b);
+		set_workers(b, c, c->prev, 0, DP_WORKERS_TRUST_EDGE);
+		expect_asked(b, c, &marked, c->edge);
+		expect_asked(b, c, &marked, c->edge);
+		bf_flows_clear(b);
+		set_formers(b, c, 0, 0);
+		expect_here(b, &in, DP_R_DELIVERED_HOST, "the row has no former owners");
+		bf_set_node_state(b, c->edge, DP_NODE_UP);
+	}
+}
+
 static void test_search_when_candidate_names_others_then_they_are_asked(void **state)
 {
 	FOR_UDP(c)
@@ -622,6 +645,7 @@ int main(void)
 		cmocka_unit_test(
 			test_search_when_the_asked_worker_is_lost_then_the_others_are_asked),
 		cmocka_unit_test(test_search_when_worker_is_suspect_then_it_is_asked_last),
+		cmocka_unit_test(test_search_when_worker_was_cut_off_then_a_suspect_edge_is_asked),
 		cmocka_unit_test(test_search_when_a_given_up_edge_names_itself_then_it_is_asked),
 		cmocka_unit_test(test_search_when_note_is_old_then_it_starts_over),
 		cmocka_unit_test(test_search_when_budget_is_spent_then_no_connection_is_adopted),
