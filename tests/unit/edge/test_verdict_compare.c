@@ -29,7 +29,7 @@ static void test_flows_that_an_heir_has_served_before_hide_no_partial_loss(void 
 	for (unsigned ms = 0; ms < 4000; ms += STEP_MS)
 		serve(0);
 	for (unsigned i = 1; i < 20; i++) {
-		flow.counts.served = i % 5 == 0;
+		flow.counts.served = (float)(i % 5 == 0);
 		verdict_history_add(&history, &flow, now_ms += STEP_MS);
 	}
 	port.sibling.legacy = 1;
