@@ -329,8 +329,12 @@ static struct verdict_finding examine_udp(const struct verdict_port *p,
 	if (!x->is_guest || !is_found || x->queued || x->drops ||
 	    (!is_single(p) && sign[DP_SIGN_REFUSED]))
 		return examine_replies(p, x, now_ms);
+	/* After a client's lost datagram, lost probes make up for rare requests. */
 	if (!udp_requests(p, x))
-		return UNDECIDED;
+		return has_lost_probe && p->silence.findings && p->silence.found == FAULT_BLOCKED &&
+				       !p->fault
+			       ? INFERRED(FAULT_BLOCKED)
+			       : UNDECIDED;
 	if (has_reached_container(p, x, sent))
 		return p->trial_ms && !p->past.answered_ms && p->fault != FAULT_MUTE
 			       ? NOTHING

@@ -274,19 +274,26 @@ static bool is_suspected_without_clients(const struct verdict_port *p, uint64_t 
 	       now_ms >= p->history->asked_ms + JUDGED_MS;
 }
 
+/* Once a firewall has dropped a one-way service's datagrams, only requests and probes together tell a fault from an allow list. */
+static bool was_tested(const struct verdict_port *p)
+{
+	const uint32_t *sign = p->round.sign;
+	bool has_requests = sign[DP_SIGN_REQUEST] || sign[DP_SIGN_OPENED];
+
+	if (!p->past.answered_ms && p->past.stop == FAULT_BLOCKED)
+		return has_requests && sign[DP_SIGN_PROBE_SENT];
+	return has_requests || sign[DP_SIGN_PROBE_SENT];
+}
+
 /* Must the next examination go on where an undecided one has ended? */
 static bool is_still_open(const struct verdict_port *p, uint64_t now_ms)
 {
-	const uint32_t *sign = p->round.sign;
-
 	/* A fault that examinations had measured is over when they no longer find it. */
 	if (p->fault)
 		return p->trial_ms != 0;
 	if (is_suspected_without_clients(p, now_ms))
 		return false;
-	return verdict_port_is_witnessed(p, now_ms) ||
-	       (p->silence.since_ms && !sign[DP_SIGN_REQUEST] && !sign[DP_SIGN_OPENED] &&
-		!sign[DP_SIGN_PROBE_SENT]);
+	return verdict_port_is_witnessed(p, now_ms) || (p->silence.since_ms && !was_tested(p));
 }
 
 void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms)

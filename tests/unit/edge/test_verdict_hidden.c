@@ -345,6 +345,39 @@ static void test_a_mute_application_that_restarts_and_stays_mute_keeps_its_fault
 	assert_int_equal(port.fault, FAULT_NONE);
 }
 
+/* The container's other port gets datagrams throughout. */
+static void examine_one_way_port(uint32_t requests, uint32_t probes, bool do_probes_pass)
+{
+	const struct verdict_exam x = {FOUND, .is_guest = true, .udp_received = 2,
+				       .has_arrived = probes && do_probes_pass,
+				       .filtered = requests + (do_probes_pass ? 0 : probes)};
+
+	verdict_port_exam_begin(&port, now_ms);
+	port.round.sign[DP_SIGN_REQUEST] = port.round.sign[DP_SIGN_OPENED] = requests;
+	port.round.sign[DP_SIGN_PROBE_SENT] = probes;
+	now_ms += VERDICT_ROUND_MS;
+	verdict_port_exam_end(&port, verdict_examine(&port, &x, now_ms), now_ms);
+}
+
+static void test_rare_datagrams_do_not_delay_the_fault_of_a_blocked_one_way_port(void **state)
+{
+	(void)state;
+	for (int has_allow_list = 0; has_allow_list < 2; has_allow_list++) {
+		begin(UDP | FRESH);
+		verdict_port_admits(&port, &client);
+		port.silence.since_ms = now_ms;
+		examine_one_way_port(1, 0, has_allow_list);
+		assert_int_equal(port.examine_ms, now_ms);
+		examine_one_way_port(0, 1, has_allow_list);
+		assert_int_equal(port.examine_ms, now_ms);
+		examine_one_way_port(1, 1, has_allow_list);
+		assert_int_equal(port.examine_ms > now_ms, has_allow_list);
+		examine_one_way_port(0, 1, has_allow_list);
+		examine_one_way_port(0, 1, has_allow_list);
+		assert_int_equal(port.fault, has_allow_list ? FAULT_NONE : FAULT_BLOCKED);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -365,6 +398,8 @@ int main(void)
 			test_a_crash_loop_without_a_past_stays_out_if_a_sibling_has_replied),
 		cmocka_unit_test(test_a_stuck_listener_is_a_fault_until_its_queue_shrinks),
 		cmocka_unit_test(test_a_passing_check_ends_a_silence_but_no_partial_loss),
+		cmocka_unit_test(
+			test_rare_datagrams_do_not_delay_the_fault_of_a_blocked_one_way_port),
 		cmocka_unit_test(test_busy_listeners_are_not_stuck),
 		cmocka_unit_test(test_clients_that_keep_their_sockets_show_a_mute_application),
 		cmocka_unit_test(test_sessions_that_expect_no_reply_are_no_fault),
