@@ -12,7 +12,7 @@
 #include "edge/model/container.h"
 
 #define PROXY_PORT 10256 /* on which kube-proxy reports its own health */
-#define SETTLE_MS 40	 /* a kube-proxy that exits has closed all its ports by then */
+#define EXIT_MS 2000	 /* a kube-proxy that exits has closed all its ports by then */
 #define RETRY_MS 1000	 /* for a closed port; kube-proxy's own port is tried ten times as often */
 #define SILENT_MS (2 * NODE_PORTS_REPORT_MS + 1000)
 #define UNWATCHED_MS 15000 /* for so long, a Service without the port outlasts edgekube */
@@ -43,7 +43,9 @@ struct node_ports {
 	uv_poll_t poll;
 	LIST_HEAD(, node_port_tie) ties;
 	struct line proxy;
-	uint64_t proxy_run;		 /* counts the connections to kube-proxy's own port */
+	uint64_t proxy_run;	     /* counts the connections to kube-proxy's own port */
+	struct check *liveness;	     /* asks that port whether kube-proxy still runs */
+	uint64_t asked_ms, alive_ms; /* when that check began, and when the last answered one did */
 	uint64_t reported_ms, listed_ms; /* edgekube's last report, and its last complete one */
 };
 
@@ -125,6 +127,16 @@ static void read_events(struct node_ports *all, uint64_t now_ms)
 
 /* ---- the name of the Service */
 
+static struct model_check any_answer(void)
+{
+	struct model_check spec;
+
+	model_check_default(MODEL_CHECK_HTTP, &spec);
+	spec.status_hi = 599;
+	spec.rise = spec.fall = 1;
+	return spec;
+}
+
 static void on_identity(const struct check_result *r, void *arg)
 {
 	struct node_port_tie *t = arg;
@@ -142,11 +154,8 @@ static void ask_identity(struct node_port_tie *t)
 	int len = (int)strcspn(namespace, "/");
 	const char *name = namespace + len + (namespace[len] != 0);
 	struct check_of of = {.addr = t->own->model.addr, .port = t->port, .is_for_peer = true};
-	struct model_check spec;
+	struct model_check spec = any_answer();
 
-	model_check_default(MODEL_CHECK_HTTP, &spec);
-	spec.status_hi = 599;
-	spec.rise = spec.fall = 1;
 	snprintf(spec.match, sizeof(spec.match), "namespace\\W*%.*s%s\\W*name\\W*%.*s%s",
 		 len < NODE_PORTS_NAMESPACE_MAX ? len : NODE_PORTS_NAMESPACE_MAX, namespace,
 		 len < NODE_PORTS_NAMESPACE_MAX ? "\"" : "\\S*", NODE_PORTS_NAME_MAX, name,
@@ -159,6 +168,49 @@ static void stop_asking(struct node_port_tie *t)
 {
 	check_stop(t->identity);
 	t->identity = NULL;
+}
+
+/* ---- whether kube-proxy runs */
+
+static struct ip_addr proxy_address(void)
+{
+	return ip_from_bytes(AF_INET, (const uint8_t[]){127, 0, 0, 1});
+}
+
+/* A kube-proxy that exits closes its ports one by one, and answers no request meanwhile. */
+static bool may_be_exiting(const struct node_ports *all, const struct node_port_tie *t,
+			   uint64_t now_ms)
+{
+	return t->lost_ms > all->alive_ms && now_ms < t->lost_ms + EXIT_MS;
+}
+
+static void stop_liveness(struct node_ports *all)
+{
+	check_stop(all->liveness);
+	all->liveness = NULL;
+}
+
+static void on_liveness(const struct check_result *r, void *arg)
+{
+	struct agent *a = arg;
+	struct node_ports *all = a->backends->node_ports;
+
+	if (r->state != MODEL_HEALTH_PASSING)
+		return;
+	all->alive_ms = all->asked_ms;
+	stop_liveness(all);
+	agent_node_ports_tick(a);
+}
+
+static void ask_liveness(struct agent *a, struct node_ports *all, uint64_t now_ms)
+{
+	const struct check_of of = {
+		.addr = proxy_address(), .port = PROXY_PORT, .is_for_peer = true};
+	const struct model_check spec = any_answer();
+
+	all->asked_ms = now_ms;
+	if (check_start(a->checks, &of, &spec, on_liveness, a, &all->liveness))
+		all->liveness = NULL; /* the next tick tries again */
 }
 
 /* ---- one backend */
@@ -199,7 +251,7 @@ static const char *find_loss(const struct node_ports *all, const struct node_por
 			       : NULL;
 	if (t->is_denied)
 		return "kube-proxy has given its ports to another Service";
-	if (t->line.fd >= 0 || !t->lost_ms || now_ms < t->lost_ms + SETTLE_MS || !all->proxy.is_up)
+	if (t->line.fd >= 0 || !t->lost_ms || may_be_exiting(all, t, now_ms) || !all->proxy.is_up)
 		return NULL;
 	/* A kube-proxy that has just started has no ports yet. */
 	return t->proxy_run == all->proxy_run || is_silent
@@ -207,10 +259,11 @@ static const char *find_loss(const struct node_ports *all, const struct node_por
 		       : NULL;
 }
 
-/* The next Service may have the ports already. So no packet waits for the verdict, which a kube-proxy that exits would change. */
-static void doubt(const struct node_ports *all, const struct node_port_tie *t)
+/* The next Service may have the ports already, so the delivery stops before the verdict. That ends the backend's connections. */
+static void doubt(const struct node_ports *all, const struct node_port_tie *t, uint64_t now_ms)
 {
-	bool is_doubted = !t->is_confirmed && all->proxy.is_up && t->proxy_run == all->proxy_run;
+	bool is_doubted = t->lost_ms && !may_be_exiting(all, t, now_ms) && all->proxy.is_up &&
+			  t->proxy_run == all->proxy_run;
 
 	if (is_doubted == t->own->are_ports_doubted)
 		return;
@@ -291,14 +344,14 @@ void agent_node_ports_tick(struct agent *a)
 {
 	struct node_ports *all = a->backends->node_ports;
 	uint64_t now_ms = agent_now_ms(a);
+	bool needs_liveness = false;
 	struct node_port_tie *t;
 
 	if (!all)
 		return;
 	if (all->proxy.fd < 0 && !LIST_EMPTY(&all->ties) &&
 	    now_ms >= all->proxy.closed_ms + RETRY_MS / 10) {
-		const struct ip_addr loopback =
-			ip_from_bytes(AF_INET, (const uint8_t[]){127, 0, 0, 1});
+		const struct ip_addr loopback = proxy_address();
 
 		open_line(all, &all->proxy, &loopback, PROXY_PORT, now_ms);
 	}
@@ -307,9 +360,14 @@ void agent_node_ports_tick(struct agent *a)
 	{
 		if (t->port)
 			follow_port(all, t, now_ms);
-		doubt(all, t);
+		doubt(all, t, now_ms);
 		judge(all, t, now_ms);
+		needs_liveness |= all->proxy.is_up && may_be_exiting(all, t, now_ms);
 	}
+	if (!needs_liveness)
+		stop_liveness(all);
+	else if (!all->liveness)
+		ask_liveness(a, all, now_ms);
 }
 
 static void on_closed(uv_handle_t *poll)
@@ -328,6 +386,7 @@ void agent_node_ports_close(struct agent *a)
 
 	if (!all)
 		return;
+	stop_liveness(all);
 	close_line(all, &all->proxy, 0);
 	uv_close((uv_handle_t *)&all->poll, on_closed);
 }

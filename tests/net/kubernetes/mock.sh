@@ -28,5 +28,12 @@ mock_up() { # SERVICES ENDPOINTS
 	lab_ctl fra-1 service add web --vip 198.51.100.80 --port tcp/80 >/dev/null
 	lab_start fra-1 edgekube
 }
+mock_send() { # KIND OBJECT
+	jq -cn "$2"' * {metadata: {namespace: "default", name: "web"}} | {type: "MODIFIED", object: .}' >>"$LAB_DIR/$1"
+}
+mock_pods() { # READINESS: true, false, or empty for no pod
+	mock_send endpointslices '{metadata: {labels: {"kubernetes.io/service-name": "web"}},
+		endpoints: [{nodeName: "here", addresses: ["10.244.0.1"], conditions: {ready: '"$1"'}}]}'
+}
 mock_backends() { lab_ctl fra-1 --json service list | jq '.services[0].backends'; }
 mock_peak_kib() { awk '/^VmHWM/ { print $2 }' "/proc/$(<"$LAB_DIR/fra-1/edgekube.pid")/status"; }

@@ -4,13 +4,6 @@
 . tests/net/net.sh
 . tests/net/kubernetes/mock.sh
 
-send() { # KIND OBJECT
-	jq -cn "$2"' * {metadata: {namespace: "default", name: "web"}} | {type: "MODIFIED", object: .}' >>"$LAB_DIR/$1"
-}
-pods() { # READINESS: true, false, or empty for no pod
-	send endpointslices '{metadata: {labels: {"kubernetes.io/service-name": "web"}},
-		endpoints: [{nodeName: "here", addresses: ["10.244.0.1"], conditions: {ready: '"$1"'}}]}'
-}
 change() { lab_ctl nyc-1 "$@" 2>&1 </dev/null; }
 backend_is() { is "$(lab_ctl "$1" --json backend list | jq -r ".backends[].$2")" "$3"; } # NODE FIELD VALUE
 reports() { # PATTERN [PROBLEM]
@@ -24,8 +17,8 @@ for region in fra nyc; do
 done
 lab_mesh
 SERVICE='{spec: {type: "LoadBalancer", loadBalancerClass: "edge", sessionAffinity: "ClientIP", ports: [{port: 80, nodePort: 30080}]}}'
-send services "$SERVICE"
-pods true
+mock_send services "$SERVICE"
+mock_pods true
 # shellcheck disable=SC2119 # the objects come from files
 mock_api
 for node in fra-1 nyc-1; do LAB_EXTRA[$node]+=$'[regions]\nmode = summaries\n'; done
@@ -42,25 +35,25 @@ ok '... and the backend stays' backend_is fra-1 spec "$BACKEND"
 ok 'undo restores the edge service' change undo
 ok '... and ends the problem' soon reports ''
 
-pods false
+mock_pods false
 soon backend_is fra-1 is_draining true
 ok 'unready pods fail their backend, so that its UDP flows move' soon backend_is nyc-1 health failing
 for node in fra-1 nyc-1; do
 	ok "... which is no problem on $node" reports_no_problem $node 'test("is failing")'
 done
 ok 'a backend with unready pods can be drained' lab_ctl fra-1 backend drain "$BACKEND" --force
-pods empty
+mock_pods empty
 ok 'it goes with its last pod' soon backend_is fra-1 spec ''
-pods true
+mock_pods true
 soon backend_is fra-1 spec "$BACKEND"
 ok '... and returns drained' backend_is fra-1 is_usable false
 lab_ctl fra-1 backend undrain "$BACKEND" >/dev/null
 ok '... until it is undrained' soon backend_is nyc-1 is_usable true
 
 lab_ctl fra-1 backend drain "$BACKEND" --force >/dev/null
-send services "$SERVICE"' * {metadata: {annotations: {"edge.check": "tcp:interval=200ms,fall=1"}}}'
+mock_send services "$SERVICE"' * {metadata: {annotations: {"edge.check": "tcp:interval=200ms,fall=1"}}}'
 ok 'the failed check of a drained backend with a ready pod is reported' soon reports '*default/web is failing*' backend_failing
-send services "$SERVICE"
+mock_send services "$SERVICE"
 lab_ctl fra-1 backend undrain "$BACKEND" >/dev/null
 soon backend_is fra-1 is_usable true
 
@@ -69,7 +62,7 @@ ok 'a hash that ends the affinity is reported' soon reports '*needs the policy h
 ok '... and the backend stays in use' backend_is fra-1 is_usable true
 ok 'a port that the Service lacks is refused' like "$(change service set web --add-port tcp/22)" '*protect=on refuses*lacks tcp/22*'
 
-send services '{spec: {type: "LoadBalancer", loadBalancerClass: "edge", externalTrafficPolicy: "Local", healthCheckNodePort: 31000,
+mock_send services '{spec: {type: "LoadBalancer", loadBalancerClass: "edge", externalTrafficPolicy: "Local", healthCheckNodePort: 31000,
 	ports: [{port: 80, nodePort: 30080}]}}'
 ok 'a backend outlasts a change of externalTrafficPolicy' soon backend_is fra-1 'watch[:14]' service:31000:
 tap_end

@@ -1,0 +1,19 @@
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+"""mock_health.py PORT: one of kube-proxy's health ports, for the Service web."""
+
+import http.server
+import json
+import sys
+
+BODY = json.dumps(dict(service=dict(namespace="default", name="web"))).encode()
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(200)
+        self.send_header("Content-Length", str(len(BODY)))
+        self.end_headers()
+        self.wfile.write(BODY)
+
+
+http.server.ThreadingHTTPServer(("", int(sys.argv[1])), Handler).serve_forever()
