@@ -9,6 +9,7 @@
 #define GAP_MS 20u    /* the shortest */
 #define QUICK_MS 140u /* every third tick; with more peers than this, 1 ms for each */
 #define RETRY_MS 490u /* a path with traffic, or a silent one that would be used if it worked */
+#define BACK_MS 2000u /* after this node's own outage, silent peers get quick pings for so long */
 #define IDLE_MS 5000u
 #define IDLE_PER_PEER_MS 250u	    /* keeps idle traffic constant in a large mesh */
 #define SITE_IDLE_PER_PEER_MS 2000u /* a site ping fills a whole frame */
@@ -30,6 +31,8 @@
 #define HEARD_MS 300u
 #define GRACE_QUICK_MS 200u
 #define GRACE_IDLE_MS 5000u
+/* A peer that was dead finds its own relay only after gossip has told it that this node is alive. */
+#define WAY_BACK_MS 3000u
 #define AVOIDED_MS 60000u /* a lossy peer may have no traffic only because it is avoided */
 #define OUTSIDE_PINGS 12u /* so many lost ones rule out this machine's firewall */
 #define SITE_LOSSY 3u	  /* more lost pings, of 64, than in the tunnel */
@@ -156,6 +159,17 @@ static bool is_own_line_proven(const struct prober *pr, const struct path *path)
 	return pr->answered_ms > path->asked_ms + path_timeout_ms(path);
 }
 
+/* The edges send flows to this node as soon as they reach it. By then it must reach the nodes that have served them meanwhile. */
+static bool may_be_back(const struct prober *pr, struct prober_peer *p, uint64_t now_ms)
+{
+	if (!p->tunnel.is_silent)
+		return false;
+	if (is_own_line_proven(pr, &p->tunnel))
+		return is_within(p->alone_ms, BACK_MS, now_ms);
+	p->alone_ms = now_ms;
+	return false;
+}
+
 static void step_tunnel(struct prober *pr, struct prober_peer *p, const struct prober_facts *facts,
 			uint64_t now_ms)
 {
@@ -172,6 +186,7 @@ static void step_tunnel(struct prober *pr, struct prober_peer *p, const struct p
 	/* The verdict needs an answer from another peer, so all of them are pinged. */
 	if (path_is_late(path, now_ms) && path->misses > 1 && !is_own_line_proven(pr, path))
 		pr->unsure_ms = now_ms;
+	is_quick |= may_be_back(pr, p, now_ms);
 	pr->quick_count += is_quick;
 	if (facts->has_copies && !path->is_silent)
 		interval_ms = GAP_MS;
@@ -290,10 +305,12 @@ static void step_offer(struct prober *pr, struct prober_peer *p, const struct pr
 }
 
 /* If no peer answers any ping while gossip works, a firewall on this machine may drop the pings. Traffic bypasses that firewall. */
-static bool is_cut(const struct prober *pr, const struct prober_peer *p)
+static bool is_cut(const struct prober *pr, const struct prober_peer *p, uint64_t now_ms)
 {
-	if (!p->tunnel.is_silent || p->site_state == PROBER_SITE_USED || p->bypass.is_used)
+	if (!p->tunnel.is_silent || p->site_state == PROBER_SITE_USED)
 		return false;
+	if (p->bypass.is_used)
+		return p->is_cut && is_within(p->dead_ms, WAY_BACK_MS, now_ms);
 	return p->is_cut || !pr->mesh.is_gossip_answered || p->lost_outside >= OUTSIDE_PINGS ||
 	       (!p->tunnel.answers && is_own_line_proven(pr, &p->tunnel));
 }
@@ -327,6 +344,8 @@ void prober_step(struct prober *pr, struct prober_peer *p, const struct prober_f
 		p->traffic_ms = now_ms;
 	if (facts->has_heard)
 		p->heard_ms = now_ms;
+	if (facts->is_dead)
+		p->dead_ms = now_ms;
 	p->report.is_busy = pr->mesh.has_choice && is_within(p->traffic_ms, TRAFFIC_MS, now_ms);
 	step_tunnel(pr, p, facts, now_ms);
 	step_bypass(pr, p, facts, now_ms);
@@ -334,7 +353,7 @@ void prober_step(struct prober *pr, struct prober_peer *p, const struct prober_f
 	step_offer(pr, p, facts, now_ms);
 	if (pr->mesh.has_site || p->site_state != PROBER_SITE_NONE)
 		step_site(pr, p, now_ms);
-	p->is_cut = is_cut(pr, p);
+	p->is_cut = is_cut(pr, p, now_ms);
 	p->is_lossy = p->site_state != PROBER_SITE_USED && !p->tunnel.is_silent &&
 		      !p->bypass.is_used && path_is_lossy(&p->tunnel, p->is_lossy);
 	p->is_narrow =

@@ -28,6 +28,8 @@ struct prober_peer {
 		mtu; /* of the tunnel. The caller passes the replies to path_mtu_answer(). */
 	uint64_t traffic_ms; /* when client traffic last went in either direction */
 	uint64_t heard_ms;   /* when client traffic last came from the peer */
+	uint64_t alone_ms;   /* when it was last silent together with all other peers */
+	uint64_t dead_ms;    /* when it last counted as dead */
 	uint64_t life_ms;    /* the last sign of life, 0 = none */
 	uint64_t offer_sent_ms, offer_heard_ms; /* of translated packets (bpf/abi/dp_xlat_abi.h) */
 	uint32_t offer_misses;			/* offers sent since one was heard */
@@ -68,7 +70,7 @@ struct prober_facts {
 	bool has_large;		  /* some of it may exceed DP_MTU_MIN */
 	bool has_copies;	  /* datagrams wait for the verdict of its pings (resend.h) */
 	bool is_mapped;		  /* the maps have it */
-	bool is_up;		  /* by its membership */
+	bool is_up, is_dead;	  /* by its membership */
 	bool may_bypass;	  /* its edged is alive */
 	bool is_watched;	  /* it is pinged even without traffic */
 	bool is_partner;	  /* VIPs move if it fails, even without traffic */

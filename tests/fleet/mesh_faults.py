@@ -9,7 +9,7 @@ from faults import DETOUR_S, INTERNET, Fault
 from mesh import EDGE, HOME, OUT, ROUTER, WORKER
 from oracle import BYPASS_S
 from steps import added, deleted, full_queue, kubernetes_away, nft, no_gre, program
-from steps import only_gossip, shell, vpn
+from steps import only_gossip, repaired_in_turn, shell, vpn
 
 WIREGUARD = "udp dport 51820"
 TO_WORKER = f"ip saddr 10.1.1.2 ip daddr 10.1.2.2 {WIREGUARD}"
@@ -47,14 +47,17 @@ def tunnel_fault(name, damage, needs="", **options):
 
 # ---- The tunnel between EDGE and WORKER
 
+CUT_FROM_EDGE = nft(ROUTER, "forward", f"{TO_WORKER} drop; {TO_EDGE} drop")
 for name, damage in {
-    "cut": nft(ROUTER, "forward", f"{TO_WORKER} drop; {TO_EDGE} drop"),
+    "cut": CUT_FROM_EDGE,
     "cut-to-worker": nft(WORKER, "input", f"{TO_WORKER} drop"),
     "cut-to-edge": nft(EDGE, "input", f"{TO_EDGE} reject"),
     "no-route": added(EDGE, "ip route add unreachable 10.1.2.2"),
 }.items():
     tunnel_fault(name, damage, cuts=edge_and_worker)
-tunnel_fault("port-closed", nft(WORKER, "input", f"{WIREGUARD} drop"), cuts=at_worker)
+CLOSED = nft(WORKER, "input", f"{WIREGUARD} drop")
+tunnel_fault("port-closed", CLOSED, cuts=at_worker)
+tunnel_fault("edge-last", repaired_in_turn(CLOSED, CUT_FROM_EDGE, 3), cuts=at_worker)
 tunnel_fault("full-queue", full_queue(WORKER, "{worker_mesh}"), cuts=at_worker)
 # These also stop the replies of EDGE's backends to other edges.
 for name, shaper, needs in [

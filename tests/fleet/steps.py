@@ -7,6 +7,7 @@ Names in braces are the backend's words; see service.py.
 import contextlib
 import itertools
 import threading
+import time
 
 from mesh import Failure, wait_until
 from service import end
@@ -32,6 +33,15 @@ def on_all_backends(backend, damage, cases):
         for each in service.present() if service.has(cases) else [backend]:
             stack.enter_context(damage(each))
         yield
+
+
+@step
+def repaired_in_turn(backend, first, second, seconds):
+    """Both damages begin together, and the second lasts this much longer."""
+    with second(backend):
+        with first(backend):
+            yield
+        time.sleep(seconds)
 
 
 @step

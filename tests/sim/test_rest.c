@@ -88,6 +88,26 @@ static void test_path_when_late_then_the_member_is_probed_at_once(void **state)
 	sim_free(s);
 }
 
+static void test_path_when_it_returns_then_a_dead_member_is_probed_at_once(void **state)
+{
+	struct sim *s = resting(20);
+
+	(void)state;
+	sim_partition(s, 0, 1);
+	for (size_t i = 1; i < 20; i++)
+		sim_set_path(s, 0, i, (struct gossip_path){.is_silent = true});
+	sim_run(s, 60000);
+	for (size_t i = 1; i < 20; i++)
+		assert_int_equal(sim_state_of(s, 0, i), GOSSIP_DEAD);
+	sim_heal(s);
+	for (size_t i = 1; i < 20; i++)
+		sim_set_path(s, 0, i, (struct gossip_path){0});
+	sim_run(s, 50);
+	for (size_t i = 1; i < 20; i++)
+		assert_in_range(sim_state_of(s, 0, i), GOSSIP_ALIVE, GOSSIP_HEADLESS);
+	sim_free(s);
+}
+
 static void test_path_when_slow_then_the_member_stays_alive(void **state)
 {
 	(void)state;
@@ -149,6 +169,7 @@ int main(void)
 		cmocka_unit_test(test_rest_when_news_is_lost_then_it_is_repaired),
 		cmocka_unit_test(test_rest_when_a_node_fails_then_it_is_found),
 		cmocka_unit_test(test_path_when_late_then_the_member_is_probed_at_once),
+		cmocka_unit_test(test_path_when_it_returns_then_a_dead_member_is_probed_at_once),
 		cmocka_unit_test(test_path_when_slow_then_the_member_stays_alive),
 		cmocka_unit_test(
 			test_votes_when_nodes_return_then_their_old_view_accuses_no_member),

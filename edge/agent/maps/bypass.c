@@ -95,7 +95,7 @@ static void name_relay(struct agent *a, struct probed *p, uint32_t relay_idx)
 	if (relay_idx && !p->relay_name[0])
 		return;
 	p->named_relay_idx = relay_idx;
-	if (p->record.is_cut)
+	if (!relay_idx && p->record.is_cut)
 		return;
 	agent_log(relay_idx ? "warn" : "info", "bypass", "node=%s relay=%s",
 		  agent_node_name(a, &p->id, name), relay_idx ? p->relay_name : "none");

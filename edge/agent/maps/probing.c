@@ -298,6 +298,7 @@ void agent_probing_update(struct agent *a, const struct route_node *partner)
 		p->facts.may_bypass = n->state == GOSSIP_ALIVE;
 		p->is_headless = n->state == GOSSIP_HEADLESS;
 		p->facts.is_up = route_node_is_up(n);
+		p->facts.is_dead = n->state == GOSSIP_DEAD;
 		/* A region that has only our summary knows our edges, but not all of our workers. */
 		p->facts.is_watched = !n->is_summary || a->cfg.self.is_edge;
 		p->facts.is_partner = n == partner || p->is_region_unheard;

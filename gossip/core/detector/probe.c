@@ -602,6 +602,9 @@ void suspect_on_path(struct gossip_core *c, struct member *m, const struct gossi
 	bool is_worse =
 		(path->is_late && !m->path.is_late) || (path->is_silent && !m->path.is_silent);
 
+	/* The regular retries reach only one dead member a second. */
+	if (m->state == GOSSIP_DEAD && m->path.is_silent && !path->is_silent)
+		probe_again(c, m);
 	m->path = *path;
 	/* In a large mesh, the regular look at the member could miss a brief repair. */
 	if (!path->is_silent)

@@ -106,6 +106,28 @@ static void test_cut_when_the_own_line_fails_then_idle_peers_follow(void **state
 		assert_true(net.line[i].peer.is_cut);
 }
 
+static void test_cut_when_the_own_line_returns_then_dead_peers_follow_the_first(void **state)
+{
+	struct line *gone = begin(20, true) + 19;
+
+	(void)state;
+	for (size_t i = 0; i < 20; i++) {
+		net.line[i].loss_pct = 100;
+		net.line[i].facts.is_up = net.line[i].facts.has_sent = false;
+	}
+	run(16000);
+	for (size_t i = 0; i < 19; i++)
+		net.line[i].loss_pct = 0;
+	prober_ask(&net.prober, &net.line[0].peer, net.now_ms);
+	run(300);
+	for (size_t i = 0; i < 19; i++)
+		assert_false(net.line[i].peer.is_cut);
+	run(3000);
+	gone->sent[DP_PING_TUNNEL] = 0;
+	run(10000);
+	assert_in_range(gone->sent[DP_PING_TUNNEL], 1, 2);
+}
+
 static void test_cut_when_the_line_is_lossy_then_never(void **state)
 {
 	struct line *l = begin(1, true);
@@ -460,6 +482,8 @@ int main(void)
 		cmocka_unit_test(test_cut_when_traffic_starts_to_a_failed_idle_peer_then_soon),
 		cmocka_unit_test(test_cut_when_an_idle_peer_answers_at_any_moment_then_soon),
 		cmocka_unit_test(test_cut_when_the_own_line_fails_then_idle_peers_follow),
+		cmocka_unit_test(
+			test_cut_when_the_own_line_returns_then_dead_peers_follow_the_first),
 		cmocka_unit_test(test_cut_when_the_line_is_lossy_then_never),
 		cmocka_unit_test(test_lossy_when_the_loss_is_heavy_then_soon_and_until_it_ends),
 		cmocka_unit_test(test_lossy_when_the_loss_is_light_or_the_line_pauses_then_never),

@@ -34,6 +34,26 @@ static void test_bypass_when_a_tunnel_fails_then_the_peer_stays_reached(void **s
 	}
 }
 
+static void test_bypass_when_the_peer_was_dead_then_it_gets_time_for_its_way_back(void **state)
+{
+	(void)state;
+	for (int was_dead = 0; was_dead < 2; was_dead++) {
+		struct line *l = begin(2, true);
+
+		l->loss_pct = 100;
+		l->facts.is_dead = was_dead;
+		run(10000);
+		l->facts.is_dead = false;
+		l->facts.may_bypass = true;
+		l->relay_idx = 7;
+		run(1000);
+		assert_true(l->peer.bypass.is_used);
+		assert_int_equal(l->peer.is_cut, was_dead);
+		run(2100);
+		assert_false(l->peer.is_cut);
+	}
+}
+
 static void test_bypass_when_a_tunnel_is_lossy_then_only_through_a_clean_relay(void **state)
 {
 	(void)state;
@@ -174,6 +194,8 @@ test_bypass_when_an_unwatched_peer_sends_through_a_relay_then_it_is_admitted(voi
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(
+			test_bypass_when_the_peer_was_dead_then_it_gets_time_for_its_way_back),
 		cmocka_unit_test(test_bypass_when_a_tunnel_fails_then_the_peer_stays_reached),
 		cmocka_unit_test(
 			test_bypass_when_a_tunnel_is_lossy_then_only_through_a_clean_relay),
