@@ -31,7 +31,7 @@
 #define HEARD_MS 300u
 #define GRACE_QUICK_MS 200u
 #define GRACE_IDLE_MS 5000u
-/* A peer that was dead finds its own relay only after gossip has told it that this node is alive. */
+/* A peer that was dead or unknown needs so long to open its other tunnels, and to find its own relay to this node. */
 #define WAY_BACK_MS 3000u
 #define AVOIDED_MS 60000u /* a lossy peer may have no traffic only because it is avoided */
 #define OUTSIDE_PINGS 12u /* so many lost ones rule out this machine's firewall */
@@ -315,6 +315,14 @@ static bool is_cut(const struct prober *pr, const struct prober_peer *p, uint64_
 	       (!p->tunnel.answers && is_own_line_proven(pr, &p->tunnel));
 }
 
+static bool is_tried(const struct prober_peer *p, uint64_t now_ms)
+{
+	bool has_verdict = p->tunnel.answers || p->tunnel.is_silent || p->bypass.is_used ||
+			   p->site_state == PROBER_SITE_USED;
+
+	return has_verdict && !is_within(p->first_ms, WAY_BACK_MS, now_ms);
+}
+
 static void report(struct prober_peer *p, uint64_t now_ms)
 {
 	/* Gossip's probes pass a narrow tunnel, although its pings do not. */
@@ -340,6 +348,7 @@ void prober_begin(struct prober *pr, const struct prober_mesh *mesh)
 void prober_step(struct prober *pr, struct prober_peer *p, const struct prober_facts *facts,
 		 uint64_t now_ms)
 {
+	p->first_ms = p->first_ms ?: now_ms;
 	if (facts->has_sent || facts->has_heard)
 		p->traffic_ms = now_ms;
 	if (facts->has_heard)
@@ -353,6 +362,7 @@ void prober_step(struct prober *pr, struct prober_peer *p, const struct prober_f
 	step_offer(pr, p, facts, now_ms);
 	if (pr->mesh.has_site || p->site_state != PROBER_SITE_NONE)
 		step_site(pr, p, now_ms);
+	p->is_tried |= is_tried(p, now_ms);
 	p->is_cut = is_cut(pr, p, now_ms);
 	p->is_lossy = p->site_state != PROBER_SITE_USED && !p->tunnel.is_silent &&
 		      !p->bypass.is_used && path_is_lossy(&p->tunnel, p->is_lossy);

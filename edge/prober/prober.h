@@ -30,6 +30,7 @@ struct prober_peer {
 	uint64_t heard_ms;   /* when client traffic last came from the peer */
 	uint64_t alone_ms;   /* when it was last silent together with all other peers */
 	uint64_t dead_ms;    /* when it last counted as dead */
+	uint64_t first_ms;   /* of the first step */
 	uint64_t life_ms;    /* the last sign of life, 0 = none */
 	uint64_t offer_sent_ms, offer_heard_ms; /* of translated packets (bpf/abi/dp_xlat_abi.h) */
 	uint32_t offer_misses;			/* offers sent since one was heard */
@@ -42,6 +43,7 @@ struct prober_peer {
 	uint32_t lost_outside;
 
 	/* The results of the last step. */
+	bool is_tried; /* its pings have a verdict, and it has had time to reach the other nodes */
 	bool is_cut;
 	bool is_lossy;	      /* traffic takes the tunnel, which loses many packets */
 	bool is_narrow;	      /* traffic takes the tunnel, whose MTU is below DP_MTU_MIN */

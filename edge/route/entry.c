@@ -173,10 +173,10 @@ static void use_last_resort(const struct route_view *view, struct route_entry *e
 			c->why = ROUTE_NODE_DOWN;
 }
 
-/* A higher rank is worse. A narrow tunnel still carries small packets. */
+/* A higher rank is worse. A narrow tunnel still carries small packets, and an untried one may carry all. */
 static unsigned int tunnel_rank(const struct route_node *n)
 {
-	return n->is_cut ? 2 : n->is_narrow;
+	return n->is_cut ? 2 : n->is_narrow || n->is_untried;
 }
 
 static unsigned int best_tunnel_rank(const struct route_view *view, const struct route_entry *e)

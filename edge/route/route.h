@@ -11,8 +11,8 @@
  * Usable    health passing (or check none), not draining, not overridden, node alive or headless, family matches
  * Last      an entry without a usable backend keeps a table of those whose nodes fell silent last. Their choices have a
  *           weight, but stay ROUTE_NODE_DOWN. Such a table is that edge's own
- * Fallback  if most of a table is behind this node's broken or narrow tunnels, the other usable backends share
- *           the table instead. Such a table is also that edge's own
+ * Fallback  if most of a table is behind this node's broken, narrow or untried tunnels, the other usable backends
+ *           share the table instead. Such a table is also that edge's own
  * Table     weighted Maglev (Eisenbud et al., NSDI 2016, section 3.4). A table whose size can change is refined from the smaller
  *           sizes, unless a node of the region runs a release that cannot do so
  * Class     by number and weights of all backends of the tier that needs most, used or not: who drains, fails, recovers
@@ -49,6 +49,7 @@ struct route_node {
 	bool is_cut;	      /* this node can't reach it, whoever else can: see "Fallback" above */
 	bool is_lossy;	      /* likewise, its tunnel from this node loses many packets */
 	bool is_narrow;	      /* that tunnel loses all large packets, which implies is_lossy */
+	bool is_untried;      /* it has just joined, which implies is_lossy too */
 	bool is_summary;      /* all that is known of it is what its region's summary says */
 	bool is_removed;      /* by `node rm` */
 	uint64_t lost_ms;  /* monotonic time at which it stopped being reached; 0 = it is reached */

@@ -65,7 +65,9 @@ static const char *role_text(const struct route_view *view, const struct route_c
 	if (c->why == ROUTE_UNHEALTHY && (b->is_faulty || !b->backend.is_checked))
 		return "ejected";
 	if (c->why == ROUTE_CUT && !route_node_of(view, c)->is_cut)
-		return "this node's tunnel to it loses large packets";
+		return route_node_of(view, c)->is_narrow
+			       ? "this node's tunnel to it loses large packets"
+			       : "its node has just joined";
 	if (c->why != ROUTE_USED)
 		return c->weight ? "its node is down; tried as a last resort"
 				 : route_why_text(c->why);

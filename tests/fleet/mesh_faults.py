@@ -57,9 +57,8 @@ for name, damage in {
     tunnel_fault(name, damage, cuts=edge_and_worker)
 CLOSED = nft(WORKER, "input", f"{WIREGUARD} drop")
 tunnel_fault("port-closed", CLOSED, cuts=at_worker)
-# A forgotten worker returns as a new node, so the edge must find the cut a second time.
 damage = repaired_in_turn(CLOSED, CUT_FROM_EDGE, 3)
-tunnel_fault("edge-last", damage, "ephemeral!=4s", cuts=at_worker)
+tunnel_fault("edge-last", damage, cuts=at_worker)
 tunnel_fault("full-queue", full_queue(WORKER, "{worker_mesh}"), cuts=at_worker)
 # These also stop the replies of EDGE's backends to other edges.
 for name, shaper, needs in [

@@ -343,12 +343,19 @@ static bool admit_translated(struct agent *a, struct probed *p, uint32_t idx)
 	return admitted;
 }
 
+static bool is_avoided_as_untried(const struct agent *a, const struct probed *p)
+{
+	const struct route_node *n = agent_world_node(a->world, &p->id);
+
+	return n && n->is_untried;
+}
+
 static void step(struct agent *a, struct probed *p, bool is_fwd_up, uint64_t now_ms)
 {
 	uint32_t idx = a->maps->plan ? plan_node_idx(a->maps->plan, &p->id) : 0;
 	struct mapw_traffic traffic = {0};
 	bool was_cut = p->record.is_cut, was_lossy = p->record.is_lossy;
-	bool was_narrow = p->record.is_narrow;
+	bool was_narrow = p->record.is_narrow, was_tried = p->record.is_tried;
 	uint32_t former_mtu = p->record.mtu.bytes;
 
 	if (idx)
@@ -394,7 +401,8 @@ static void step(struct agent *a, struct probed *p, bool is_fwd_up, uint64_t now
 		agent_log("warn", "tunnel_lost", "node=%s", agent_node_name(a, &p->id, name));
 		p->lost_due_ms = 0;
 	}
-	if (p->record.is_lossy != was_lossy || p->record.is_narrow != was_narrow)
+	if (p->record.is_lossy != was_lossy || p->record.is_narrow != was_narrow ||
+	    (p->record.is_tried != was_tried && is_avoided_as_untried(a, p)))
 		agent_invalidate(a, AGENT_WORLD, AGENT_SOON);
 	if (p->record.tunnel.misses >= FILTERED_MISSES && !a->maps->probing.has_warned &&
 	    p->record.tunnel.is_silent && !p->record.is_cut && !p->record.bypass.is_used &&

@@ -14,13 +14,30 @@ struct probed *agent_probed(const struct agent *a, const uint8_t mesh_addr[16])
 	return p;
 }
 
+/* The nodes that an edge finds at its start may have flows, and avoiding those nodes would move them. */
+static bool has_settled(const struct agent *a)
+{
+	const struct probed *oldest = a->view->probed;
+
+	return oldest && oldest->record.is_tried && a->world->view.backend_count;
+}
+
+/* The rows of a new node have flows on other nodes, and it could not pass their packets on yet. */
+static bool is_untried(const struct agent *a, const struct route_node *was, const struct probed *p)
+{
+	if (!a->cfg.self.is_edge || (p && p->record.is_tried))
+		return false;
+	return was ? was->is_untried : a->world && has_settled(a);
+}
+
 void agent_note_reach(struct agent *a, const struct route_node *was, struct route_node *n)
 {
 	const struct probed *p = agent_probed(a, n->node.mesh_addr.b);
 
 	n->is_cut = p && p->record.is_cut && route_node_is_up(n);
 	n->is_narrow = p && p->record.is_narrow;
-	n->is_lossy = n->is_narrow || (p && p->record.is_lossy);
+	n->is_untried = is_untried(a, was, p);
+	n->is_lossy = n->is_narrow || n->is_untried || (p && p->record.is_lossy);
 	n->state_ms = was && was->state == n->state ? was->state_ms : agent_now_ms(a);
 	if (!route_node_is_reached(n))
 		n->lost_ms = was && was->lost_ms ? was->lost_ms : agent_now_ms(a);

@@ -277,7 +277,7 @@ void agent_leases_tick(struct agent *a);
 
 /* ---- cut_off.c */
 struct probed *agent_probed(const struct agent *a, const uint8_t mesh_addr[16]); /* or NULL */
-/* Sets is_cut, is_lossy, is_narrow and lost_ms of a node that has just been filled. `was` is that node in the last computation, or NULL. */
+/* Sets what the prober knows in a node that has just been filled. `was` is that node in the last computation, or NULL. */
 void agent_note_reach(struct agent *a, const struct route_node *was, struct route_node *n);
 /* Updates `trust` and view->back_ms. Returns true if `contact` or `is_stale` has changed. */
 bool agent_cut_off_update(struct agent *a, struct route_view *view);

@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# A case of the fleet trial: a worker regains its edge 3 s after its other peers, and flows of another region lose no datagram.
+# Cases of the fleet trial: a worker regains its edge and its other peers at different times, and flows on other nodes lose no datagram.
+# An ephemeral worker has been forgotten by then, so it returns as a new node.
 # Long: the fault lasts 16 s
-cases=('variant=tunnel-edge-last,protocol=udp,app=long,near=1,hash='{default,source})
-KIND=fleet CASE="${cases[*]/#/regions=3,roles=split,fault=tunnel,}" exec python3 -B tests/fleet
+cases=('ephemeral='{no,4s}',near='{1,2}',hash='{default,source})
+KIND=fleet LABS=2 CASE="${cases[*]/#/regions=3,roles=split,variant=tunnel-edge-last,protocol=udp,app=long,}" exec python3 -B tests/fleet

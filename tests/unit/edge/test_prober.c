@@ -128,6 +128,22 @@ static void test_cut_when_the_own_line_returns_then_dead_peers_follow_the_first(
 	assert_in_range(gone->sent[DP_PING_TUNNEL], 1, 2);
 }
 
+static void test_tried_when_a_peer_joins_then_after_its_verdict_and_a_pause(void **state)
+{
+	(void)state;
+	for (int is_blocked = 0; is_blocked < 2; is_blocked++) {
+		struct line *l = begin(2, true) + 1;
+
+		l->peer = (struct prober_peer)PROBER_PEER_INIT;
+		l->loss_pct = is_blocked ? 100 : 0;
+		run(2900);
+		assert_false(l->peer.is_tried);
+		run(200);
+		assert_true(l->peer.is_tried);
+		assert_int_equal(l->peer.is_cut, is_blocked);
+	}
+}
+
 static void test_cut_when_the_line_is_lossy_then_never(void **state)
 {
 	struct line *l = begin(1, true);
@@ -484,6 +500,7 @@ int main(void)
 		cmocka_unit_test(test_cut_when_the_own_line_fails_then_idle_peers_follow),
 		cmocka_unit_test(
 			test_cut_when_the_own_line_returns_then_dead_peers_follow_the_first),
+		cmocka_unit_test(test_tried_when_a_peer_joins_then_after_its_verdict_and_a_pause),
 		cmocka_unit_test(test_cut_when_the_line_is_lossy_then_never),
 		cmocka_unit_test(test_lossy_when_the_loss_is_heavy_then_soon_and_until_it_ends),
 		cmocka_unit_test(test_lossy_when_the_loss_is_light_or_the_line_pauses_then_never),
