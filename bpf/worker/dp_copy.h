@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* bpf/worker/dp_copy.h - gives edged a copy of each datagram that a search sends to another region or gets back from there.
+ * The same holds in all regions for the datagrams of this node's own flows, when they visit another node after a silence.
  * If that path fails, edged resends the missing datagrams (edge/prober/resend.h) through dp_path_probe_in(). */
 #ifndef DP_COPY_H
 #define DP_COPY_H
@@ -10,12 +11,20 @@
 /* Writers TC; reader edged, in each tick. Full: the datagram continues without a copy. */
 DP_RING(dp_copies, 512 << 10);
 
-/* Does dp_work.wrap ask a distant node that has not listed this flow? udp_suspect=stay would repeat a question to a suspect node. */
+/* Does an exchange with that node get copies? `key` is the GRE key of the question or of the answer. dp_hop_doubt() sets no token. */
+static __always_inline int dp_copy_is_due(const struct dp_node *node, __u32 key)
+{
+	return node && ((node->flags & DP_NODE_ABROAD) ||
+			(key & ~DP_GRE_KEY(DP_GRE_F_FINAL, 0)) ==
+				DP_GRE_KEY(DP_GRE_F_SECOND, DP_TOKEN_NONE));
+}
+
+/* Does dp_work.wrap ask such a node, which has not listed this flow? udp_suspect=stay would repeat a question to a suspect node. */
 static __always_inline int dp_copy_is_asking(const struct dp_work *w)
 {
 	struct dp_node *node = dp_node_get(w->wrap.node_idx);
 
-	if (!node || !(node->flags & DP_NODE_ABROAD) ||
+	if (!dp_copy_is_due(node, w->wrap.key) ||
 	    (DP_GRE_KEY_FLAGS(w->wrap.key) & (DP_GRE_F_FINAL | DP_GRE_F_TELL)))
 		return 0;
 	if (w->pkt.frag == DP_FRAG_LATER) /* it shows neither its service nor its flow */
@@ -36,7 +45,7 @@ __noinline int dp_copy_datagram(struct __sk_buff *skb, enum dp_step step)
 	const __u32 room = sizeof(w->part.data) - sizeof(*c);
 	__u32 at = w->pkt.frag ? w->pkt.l3_off : w->pkt.l4_off + sizeof(struct udphdr);
 	__u32 bytes = w->pkt.l3_off + w->pkt.l3_bytes - at;
-	int is_back = dp_node_has(w->tunnel.from_idx, DP_NODE_ABROAD) &&
+	int is_back = dp_copy_is_due(dp_node_get(w->tunnel.from_idx), w->tunnel.key) &&
 		      (dp_second_marks(w) & DP_GRE_F_FINAL);
 
 	*c = (struct dp_copy){.from_idx = is_back ? w->tunnel.from_idx : 0,

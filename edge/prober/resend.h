@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/prober/resend.h - keeps the datagrams that a search has sent to one distant peer, and decides which were lost. Pure.
+/* edge/prober/resend.h - keeps the datagrams that a search has sent to one peer, and decides which were lost. Pure.
  *
  * A peer that has the flow sends no confirmation, so the pings decide. A datagram has arrived if the pings before and after it are
  * answered. It counts as lost if one of them is lost, if the peer stops being reached, or if traffic changes its relay.

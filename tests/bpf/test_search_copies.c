@@ -77,6 +77,24 @@ static void test_copy_when_the_owner_is_near_or_has_the_flow_then_there_is_none(
 	}
 }
 
+static void
+test_copy_when_a_silent_flow_visits_a_near_owner_then_both_ways_are_recorded(void **state)
+{
+	FOR_UDP(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in = packet(c, c->edge, 0, NUM(c->prev));
+		struct bf_in back = from_worker(c, &in, c->prev, FINAL);
+
+		establish(b, c, in.pkt.sport);
+		assert_int_equal(copy_of(b, in, DP_R_DELIVERED_HOST).to_idx, 0);
+		pass_time(b, 3);
+		assert_int_equal(copy_of(b, in, DP_R_PASSED_ON).to_idx, c->prev);
+		back.pkt.gre_key |= DP_TOKEN_NONE;
+		assert_int_equal(copy_of(b, back, DP_R_DELIVERED_HOST).from_idx, c->prev);
+	}
+}
+
 /* edged would resend the copy at once, and the programs would copy it again. */
 static void test_copy_when_the_flow_stays_on_a_suspect_node_then_there_is_none(void **state)
 {
@@ -141,6 +159,8 @@ int main(void)
 			test_copy_when_a_distant_owner_is_asked_then_both_ways_are_recorded),
 		cmocka_unit_test(
 			test_copy_when_the_owner_is_near_or_has_the_flow_then_there_is_none),
+		cmocka_unit_test(
+			test_copy_when_a_silent_flow_visits_a_near_owner_then_both_ways_are_recorded),
 		cmocka_unit_test(
 			test_copy_when_the_flow_stays_on_a_suspect_node_then_there_is_none),
 		cmocka_unit_test(

@@ -27,6 +27,7 @@ WARM_S = 4
 # A new one-way service is compared with its other candidates for up to 24 s.
 COMPARED_S = 30
 FULL_S = 30  # service_full lasts so long after the last refusal.
+KEEPALIVE_S = 2.5  # After such a silence, a UDP flow visits its row's previous owner.
 SURVEYED_HOSTS = range(100, 160)
 DISTANT_HOSTS = range(250, 254)
 NEW_MACHINES = "ephemeral-replaced|ephemeral-vanished"
@@ -160,11 +161,12 @@ class Case:
             self.side_streams.append(vanishing)
 
     def _start_holders(self, regions):
-        """Half of the long connections are busy. Other services have idle ones."""
+        """Half of the long connections are in use. Other services have idle ones."""
         service, silences = self.service, []
         if self.has("app=long"):
             for i in range(self.mesh.preset.long_flows // 2):
-                silences += [0.7, service.random.uniform(18, 180) if i % 2 else 7200]
+                silences.append(0.7 if i % 3 else KEEPALIVE_S)
+                silences.append(service.random.uniform(18, 180) if i % 2 else 7200)
         elif self.has("clients=many app!=one-way hash!=packet"):
             silences = [7200] * 4
         for i, silence_s in enumerate(silences):

@@ -14,6 +14,8 @@ from loop import READ, WRITE, pause
 from mesh import HOME, WAIT_S
 
 TIMEOUT_S = 2.5
+# A datagram can be resent when a cut is found, which takes 3.5 s with the long timers.
+STALL_S = 5
 POLL_S = 15  # as in fleetapp.c
 CATCH_UP_S = 0.2  # A longer pause of the clients causes no burst.
 SMALL_BYTES = 32
@@ -216,12 +218,12 @@ class Holder:
             began = time.monotonic()
             # A UDP flow that has begun anew needs two requests to be established.
             for _ in range(1 if flow.is_tcp else 2):
-                patience_s = WAIT_S if flow.is_tcp else TIMEOUT_S
+                patience_s = WAIT_S if flow.is_tcp else STALL_S
                 server = yield from flow.ask("hold", 1000, patience_s)
                 if server != self.server:
                     self._note(self.asked, f"moved to {server}")
                     return
-            if time.monotonic() > began + 2 * TIMEOUT_S:
+            if time.monotonic() > began + STALL_S:
                 self._note(began, "stalled")
             self.longest_silence_s = max(self.longest_silence_s, began - self.asked)
             self.asked = began
