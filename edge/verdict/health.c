@@ -5,10 +5,21 @@
 
 #include "edge/verdict/compare.h"
 
+#define SIGNAL_LAG_MS 1000u /* refusals are counted later than they are signalled */
+
 static struct verdict failing(enum fault fault)
 {
 	return (struct verdict){
 		.state = MODEL_HEALTH_FAILING, .cause = fault_info(fault)->cause, .fault = fault};
+}
+
+/* "Host unreachable" ejects a port as any refusal does, but those requests have not reached the application's machine. */
+static enum fault named_fault(const struct verdict_port *p)
+{
+	bool is_unreachable = p->past.unreachable_ms && p->past.visibility != VERDICT_VISIBLE &&
+			      p->past.refused_ms < p->past.unreachable_ms + SIGNAL_LAG_MS;
+
+	return p->fault == FAULT_CLOSED && is_unreachable ? FAULT_SILENT : p->fault;
 }
 
 /* Could the siblings have the same fault without knowing it, or could clients have feigned it? */
@@ -71,10 +82,10 @@ struct verdict verdict_health(const struct verdict_facts *f, uint64_t now_ms)
 		checked = MODEL_HEALTH_PASSING;
 	if (checked == MODEL_HEALTH_FAILING && (f->port || !f->is_check_examined))
 		return (struct verdict){.state = checked,
-					.fault = f->port ? f->port->fault : FAULT_CHECK};
+					.fault = f->port ? named_fault(f->port) : FAULT_CHECK};
 	if (checked == MODEL_HEALTH_UNKNOWN || !f->port)
 		return (struct verdict){.state = checked, .yield_pct = yield_pct(f)};
-	v.fault = f->port->fault;
+	v.fault = named_fault(f->port);
 	v.stay = stay_of(f, now_ms);
 	v.trial_pct = v.stay == VERDICT_STAY_TRIAL ? verdict_port_trial_pct(f->port, now_ms) : 0;
 	/* A small weight alone would still give it all flows of a tier that has no other backend. */

@@ -410,6 +410,8 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 		p->past.requested_ms = now_ms;
 	if (t->sign[DP_SIGN_REFUSED])
 		p->past.refused_ms = now_ms;
+	if (t->sign[DP_SIGN_PROBE_REFUSED])
+		p->past.unreachable_ms = 0;
 	/* A blocked port still sends and repeats the replies of its earlier requests. */
 	if (t->sign[DP_SIGN_ACKED] || t->sign[DP_SIGN_CLOSED] ||
 	    (t->sign[DP_SIGN_REPLY] && p->fault != FAULT_BLOCKED))
