@@ -304,6 +304,14 @@ static bool has_passed(const struct own_port *p)
 	       (p->exam->has_arrived && !is_answer_due(p));
 }
 
+static bool has_reopened(const struct own_port *p)
+{
+	const struct port_exam *x = p->exam;
+
+	return x->repeat.answers && x->answers > x->repeat.answers &&
+	       p->record.round.sign[DP_SIGN_PROBE_REFUSED] == x->repeat.refusals;
+}
+
 /* The replies of another port say nothing about this one. */
 static bool does_other_port_reply(const struct own_backend *o, const struct own_port *p,
 				  uint64_t now_ms)
@@ -424,15 +432,15 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	facts.route = reply_route(o, p);
 	facts.is_check_unacknowledged = is_check_unacknowledged(o, p);
 	facts.has_arrived = x->has_arrived || l.has_half_open;
-	facts.is_selective = has_passed(p) && x->sent > 1;
+	facts.is_selective = has_passed(p) && x->sent > 1 && !has_reopened(p);
 	if (tests_guest_firewall(o, p) && l.udp_corrupt > before->udp_corrupt) {
 		facts.has_arrived = true;
 		facts.is_selective =
 			l.udp_corrupt - before->udp_corrupt < r->round.sign[DP_SIGN_PROBE_SENT];
 	}
 	/* A slow application makes the later probes necessary too, but it answers all of them. */
-	facts.admits_no_client = has_passed(p) && !x->is_ack_sent && x->client_count &&
-				 x->sent > x->client_count &&
+	facts.admits_no_client = has_passed(p) && !has_reopened(p) && !x->is_ack_sent &&
+				 x->client_count && x->sent > x->client_count &&
 				 x->answers + x->client_count <= x->sent;
 	facts.is_busy = o->load && verdict_load_is_busy(&o->load->estimate);
 	facts.queued_before = before->queued;
@@ -495,6 +503,11 @@ static void exam_step(struct own_backend *o, struct own_port *p, uint64_t now_ms
 	} else if (x->sent < x->count && !has_passed(p)) {
 		x->is_urgent = false;
 		send_probe(o, p, &x->source[x->sent++], TH_SYN);
+	} else if (is_refused && x->answers && !x->repeat.answers) {
+		/* A firewall that rejects the first address does so again. A restarted application does not. */
+		x->repeat.answers = x->answers;
+		x->repeat.refusals = p->record.round.sign[DP_SIGN_PROBE_REFUSED];
+		send_probe(o, p, &x->source[0], TH_SYN);
 	} else if (p->record.l4_proto == IPPROTO_TCP && x->socket != VERDICT_SOCKET_FOUND &&
 		   !has_passed(p) && !is_refused && !x->is_ack_sent) {
 		/* The queue of an unseen socket may be full. A listener then still resets a stray ACK. */

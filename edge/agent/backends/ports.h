@@ -41,6 +41,9 @@ struct own_port {
 		uint8_t count, sent;  /* of the sources */
 		uint8_t client_count; /* the first sources are clients that deserve an answer */
 		uint32_t answers;     /* to the probes, before a kernel can repeat one */
+		struct {
+			uint32_t answers, refusals;
+		} repeat; /* the counts when the first probe was repeated; no answers = it was not */
 		uint32_t seq;
 		bool has_arrived, is_ack_sent, has_looked;
 		bool is_urgent;		    /* one refused probe ends it */

@@ -8,8 +8,9 @@
 #include "edge/agent/backends/backends.h"
 #include "edge/base/log.h"
 
-#define LOOK_MS 100   /* between two looks at all ways, however often routes change */
-#define LOOK_SHARE 10 /* and looking takes a tenth of the time at most */
+#define LOOK_MS 100 /* between two looks at all ways, however often routes change */
+/* Looks take at most a tenth of the CPU time. A look can also wait long for a lock in the kernel, which must not delay the next. */
+#define LOOK_SHARE 10
 
 /* Sockets outlive an address of the host, which may return with the next DHCP lease. So their connections wait for reset_after,
  * which does not run while this node is cut off. */
@@ -177,7 +178,7 @@ static void on_watch(uv_poll_t *p, int status, int events)
 void agent_ways_look(struct agent *a)
 {
 	struct agent_ways *b = &a->backends->ways;
-	uint64_t began_ms = uv_hrtime() / 1000000, rest_ms;
+	uint64_t began_ms = agent_thread_cpu_ms(), rest_ms;
 
 	if (!b->is_look_due || uv_now(a->uv) < b->next_ms)
 		return;
@@ -187,7 +188,7 @@ void agent_ways_look(struct agent *a)
 	b->is_look_due = agent_host_read(a) != 0;
 	agent_ways_find(a, true);
 	b->bridges.is_stale = false;
-	rest_ms = LOOK_SHARE * (uv_hrtime() / 1000000 - began_ms);
+	rest_ms = LOOK_SHARE * (agent_thread_cpu_ms() - began_ms);
 	b->next_ms = uv_now(a->uv) + (rest_ms > LOOK_MS ? rest_ms : LOOK_MS);
 }
 

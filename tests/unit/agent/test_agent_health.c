@@ -274,6 +274,34 @@ static void test_way_when_it_was_missed_then_failing_until_it_is_found(void **st
 	node_stop(*state);
 }
 
+static uint64_t lock_wait_ms;
+__typeof__(agent_host_read) real_read __asm__("__real_agent_host_read"), delayed_read
+	__asm__("__wrap_agent_host_read");
+int delayed_read(struct agent *a)
+{
+	if (lock_wait_ms)
+		fake_clock_jump(lock_wait_ms);
+	return real_read(a);
+}
+
+static void test_way_when_a_look_waits_for_the_kernel_then_the_next_is_not_delayed(void **state)
+{
+	struct agent_ways *ways;
+
+	begin(*state, 1, MODEL_CHECK_NONE);
+	ways = &current->agent->backends->ways;
+	lock_wait_ms = 5000;
+	for (int look = 0; look < 2; look++) {
+		ways->is_look_due = true;
+		fake_clock_jump(1000);
+		uv_update_time(current->agent->uv);
+		agent_ways_look(current->agent);
+		assert_false(ways->is_look_due);
+	}
+	lock_wait_ms = 0;
+	node_stop(*state);
+}
+
 static void put_group(struct node *n, const char *events)
 {
 	char path[128];
@@ -436,6 +464,45 @@ static void test_exam_when_an_heir_has_served_nobody_then_the_siblings_client_is
 	node_stop(*state);
 }
 
+static struct verdict_exam examined;
+__typeof__(verdict_examine) real_examine __asm__("__real_verdict_examine"), noted_examine
+	__asm__("__wrap_verdict_examine");
+struct verdict_finding noted_examine(const struct verdict_port *p, const struct verdict_exam *x,
+				     uint64_t at_ms)
+{
+	examined = *x;
+	return real_examine(p, x, at_ms);
+}
+
+static void test_exam_when_the_port_opens_between_probes_then_it_blames_no_firewall(void **state)
+{
+	struct ip_addr client;
+	struct own_port *p;
+
+	begin(*state, 1, MODEL_CHECK_NONE);
+	p = own(8001)->port;
+	assert_int_equal(ip_parse("203.0.113.7", &client), 0);
+	verdict_port_admits(&p->record, &client);
+	for (int is_banned = 0; is_banned < 2; is_banned++) {
+		const enum dp_sign results[] = {DP_SIGN_PROBE_REFUSED, DP_SIGN_PROBE_ANSWERED,
+						is_banned ? DP_SIGN_PROBE_REFUSED
+							  : DP_SIGN_PROBE_ANSWERED};
+
+		p->record.fault = FAULT_CLOSED;
+		p->record.examine_ms = 0;
+		current->agent->backends->inspections_left = 1;
+		for (size_t i = 0; i < 3; i++) {
+			agent_exam_tick(own(8001), p, now_ms);
+			p->record.round.sign[results[i]]++;
+		}
+		examined.is_selective = examined.admits_no_client = !is_banned;
+		agent_exam_tick(own(8001), p, now_ms + VERDICT_ROUND_MS);
+		assert_int_equal(examined.is_selective, is_banned);
+		assert_int_equal(examined.admits_no_client, is_banned);
+	}
+	node_stop(*state);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -448,6 +515,8 @@ int main(void)
 		CASE(test_signal_when_the_socket_exists_then_not_believed),
 		CASE(test_signal_when_the_check_agrees_then_the_check_has_it),
 		CASE(test_way_when_it_was_missed_then_failing_until_it_is_found),
+		CASE(test_way_when_a_look_waits_for_the_kernel_then_the_next_is_not_delayed),
+		CASE(test_exam_when_the_port_opens_between_probes_then_it_blames_no_firewall),
 		CASE(test_watch_when_group_was_never_seen_then_only_what_was_known_counts),
 		CASE(test_watch_when_ports_and_checks_vary_then_the_one_that_says_most),
 		CASE(test_tick_when_inspections_are_scarce_then_backends_take_turns),
