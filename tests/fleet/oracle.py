@@ -169,7 +169,24 @@ class Oracle:
         needed = max(1, len(self.broken)) * (1 if self.is_certain else each)
         if not losses:
             return case.began + PROMISE_S
-        return max(case.began + PROMISE_S, losses[:needed][-1] + NOTICE_S)
+        # Other victims may have caused all losses before the last one had room.
+        room = self._first_room()
+        shown = [sent for sent in losses if sent >= room][:each] if room else []
+        return max(case.began + PROMISE_S, max(losses[:needed] + shown) + NOTICE_S)
+
+    def _first_room(self):
+        """If long polls held all places of a victim, return when the first one ended."""
+        case = self.case
+        for backend in self.broken if self.has("max-conns=4 app=polls") else ():
+            ends = [
+                result.sent + POLL_S
+                for stream in case.side_streams
+                for result in stream.between(case.began - POLL_S, case.began)
+                if stream.verb == "poll" and result.server == backend.name
+            ]
+            if backend.role == "first" and len(ends) + case.held[backend.name] >= 4:
+                return min(ends, default=None)
+        return None
 
     def _hops(self):
         hops = {hop for fault in self.broken.values() for hop in fault.hops}
