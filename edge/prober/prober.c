@@ -160,14 +160,10 @@ static bool is_own_line_proven(const struct prober *pr, const struct path *path)
 }
 
 /* The edges send flows to this node as soon as they reach it. By then it must reach the nodes that have served them meanwhile. */
-static bool may_be_back(const struct prober *pr, struct prober_peer *p, uint64_t now_ms)
+static bool may_be_back(const struct prober *pr, const struct prober_peer *p, uint64_t now_ms)
 {
-	if (!p->tunnel.is_silent)
-		return false;
-	if (is_own_line_proven(pr, &p->tunnel))
-		return is_within(p->alone_ms, BACK_MS, now_ms);
-	p->alone_ms = now_ms;
-	return false;
+	return p->tunnel.is_silent && is_own_line_proven(pr, &p->tunnel) &&
+	       is_within(p->alone_ms, BACK_MS, now_ms);
 }
 
 static void step_tunnel(struct prober *pr, struct prober_peer *p, const struct prober_facts *facts,
@@ -186,6 +182,8 @@ static void step_tunnel(struct prober *pr, struct prober_peer *p, const struct p
 	/* The verdict needs an answer from another peer, so all of them are pinged. */
 	if (path_is_late(path, now_ms) && path->misses > 1 && !is_own_line_proven(pr, path))
 		pr->unsure_ms = now_ms;
+	if (path->is_silent && !is_own_line_proven(pr, path))
+		p->alone_ms = now_ms;
 	is_quick |= may_be_back(pr, p, now_ms);
 	pr->quick_count += is_quick;
 	if (facts->has_copies && !path->is_silent)
