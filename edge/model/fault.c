@@ -9,7 +9,9 @@
 
 static const struct fault_info table[FAULTS] = {
 	ROW(NONE, CHECK, NONE, NULL),
-	ROW(NO_WAY, GONE, WORKER, "its address or the way to it is gone"),
+	ROW(NO_WAY, GONE, WORKER, "its address or the way to it is gone",
+	    "Restore the way to the backend on {node}. `edgectl status` there says what is "
+	    "missing."),
 	ROW(CONTAINER_STOPPED, GONE, APPLICATION, "its container has stopped"),
 	ROW(PROCESS_GONE, GONE, APPLICATION, NULL),
 	ROW(PAUSED, CHECK, APPLICATION, "its container is paused"),

@@ -35,7 +35,8 @@ struct own_backend {
 	bool is_order_gone;	/* agent_backend_order_changed() */
 	struct deliver_way way; /* if has_way */
 	bool has_way;
-	uint64_t kept_until_ms; /* its address has left the host, but its connections stay; or 0 */
+	bool is_route_lost;	     /* the host has neither its address nor a route to it */
+	uint64_t kept_until_ms;	     /* its connections stay until then despite that; or 0 */
 	struct guest_state guest;    /* if way.ifindex */
 	uint64_t guest_set_ms;	     /* agent_guest_set() */
 	struct container container;  /* that has its address now; it may not be its own */

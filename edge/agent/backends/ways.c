@@ -12,8 +12,8 @@
 /* Looks take at most a tenth of the CPU time. A look can also wait long for a lock in the kernel, which must not delay the next. */
 #define LOOK_SHARE 10
 
-/* Sockets outlive an address of the host, which may return with the next DHCP lease. So their connections wait for reset_after,
- * which does not run while this node is cut off. */
+/* Sockets outlive an address or a route of the host, which may return with the next DHCP lease or reload. So their connections
+ * wait for reset_after, which does not run while this node is cut off. */
 static void keep_connections(struct own_backend *o)
 {
 	struct agent *a = o->agent;
@@ -32,12 +32,14 @@ static void keep_connections(struct own_backend *o)
 /* `why` is NULL if the way works. The way to a guest that is gone is kept, so that guests.c sees it return. */
 static void set_way(struct own_backend *o, const struct deliver_way *way, const char *why)
 {
+	bool may_return = o->is_route_lost && !o->guest.gone && !o->container.has_exited;
+
 	agent_own_unwritten(o);
 	if (why && (o->has_way || o->absence != FAULT_NO_WAY))
 		agent_log("warn", "backend_unreachable", "backend=%s why=\"%s\"", o->key, why);
 	free(o->way_text);
 	o->way_text = why ? strdup(why) : NULL;
-	if (why && !o->way.ifindex && (o->has_way || o->kept_until_ms))
+	if (why && may_return && (o->has_way || o->kept_until_ms))
 		keep_connections(o);
 	else
 		o->kept_until_ms = 0;
@@ -58,6 +60,7 @@ static void find_way(struct own_backend *o, bool is_route_known)
 	if (!is_route_known)
 		err = deliver_find_cached(&o->model.addr, a->cfg.bridge, a->cfg.bridge_count,
 					  &a->backends->ways.bridges, &way, &e);
+	o->is_route_lost = err;
 	if (!err && (!way.ifindex || (o->way.ifindex && way.ifindex != o->way.ifindex)))
 		o->guest = (struct guest_state){0};
 	if (!err)
@@ -75,7 +78,6 @@ static void find_way(struct own_backend *o, bool is_route_known)
 	else
 		err_set(&e, 0, "edgeproxy cannot open its ports: %s", strerror(-o->proxy_error));
 	set_way(o, &way, e.text);
-	o->kept_until_ms = 0; /* another program may have the port */
 }
 
 void agent_way_find(struct own_backend *o)
@@ -96,6 +98,7 @@ static void find_once(struct own_backend *o, struct own_backend **seen)
 		o->guest = same->guest;
 		o->guest_set_ms = same->guest_set_ms;
 		o->container = same->container;
+		o->is_route_lost = same->is_route_lost;
 		set_way(o, &same->way, same->way_text);
 		return;
 	}

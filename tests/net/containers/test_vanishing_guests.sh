@@ -108,10 +108,10 @@ disturb() {
 		lab_in walled nft 'add table inet wall; add chain inet wall in { type filter hook input priority 0; policy drop; }' &&
 		each forget paused frozen walled
 }
-flap() { # the link, and then the routes until edged has noticed
+flap() { # the link, and then the routes until edged has noticed and the clients have sent
 	host ip link set p-flapping down && lab_nap 0.3 && host ip link set p-flapping up || return 1
 	for a in $(addresses flapping); do host ip route add unreachable "$a" || return 1; done
-	is_gone flapping || return 1
+	is_gone flapping && lab_ctl fra-2 wait --converged && send flapping && lab_nap 0.3 || return 1
 	for a in $(addresses flapping); do host ip route del unreachable "$a" || return 1; done
 	lab_wait 'it passes' 5 has_health flapping 'passing *' && ! grep 'backend=flapping/.* is gone from' "$LAB_DIR/fra-2/edged.log"
 }
