@@ -507,8 +507,11 @@ static bool is_flow_overdue(const struct verdict_port *p, uint64_t now_ms)
 
 void verdict_port_suspect(struct verdict_port *p)
 {
-	if (!p->fault && !p->silence.findings)
-		p->silence.findings = 1;
+	if (p->fault || p->silence.findings)
+		return;
+	p->silence.findings = 1;
+	p->silence.is_unaccepted =
+		true; /* so that replies to older flows do not end the suspicion */
 }
 
 bool verdict_port_was_idle(const struct verdict_port *p, uint64_t now_ms)

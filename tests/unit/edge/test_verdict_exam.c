@@ -589,9 +589,23 @@ test_a_check_without_acknowledgements_shows_a_firewall_unless_the_queue_is_full(
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
 }
 
+/* The firewall also rejects the acknowledgments of old connections, so the kernel repeats their last replies. */
+static void test_a_failed_check_is_explained_although_old_flows_get_replies(void **state)
+{
+	const struct scene s = {.traits = REFUSES | CHATTER, .exam = {FOUND}};
+
+	(void)state;
+	begin(0);
+	verdict_port_suspect(&port);
+	for (int i = 0; i < 10; i++)
+		step(&s, false);
+	assert_int_equal(port.fault, FAULT_REJECTED);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_a_failed_check_is_explained_although_old_flows_get_replies),
 		cmocka_unit_test(test_a_partial_shortfall_does_not_hide_where_replies_stop),
 		cmocka_unit_test(
 			test_one_finding_ejects_a_port_whose_nat_rule_leads_to_a_missing_host),
