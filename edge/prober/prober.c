@@ -33,6 +33,7 @@
 #define GRACE_IDLE_MS 5000u
 /* A peer that was dead or unknown needs so long to open its other tunnels, and to find its own relay to this node. */
 #define WAY_BACK_MS 3000u
+#define REOPEN_MS 1000u /* is enough if its tunnels still have their keys, and it needs no relay */
 #define AVOIDED_MS 60000u /* a lossy peer may have no traffic only because it is avoided */
 #define OUTSIDE_PINGS 12u /* so many lost ones rule out this machine's firewall */
 #define SITE_LOSSY 3u	  /* more lost pings, of 64, than in the tunnel */
@@ -182,7 +183,7 @@ static void step_tunnel(struct prober *pr, struct prober_peer *p, const struct p
 	/* The verdict needs an answer from another peer, so all of them are pinged. */
 	if (path_is_late(path, now_ms) && path->misses > 1 && !is_own_line_proven(pr, path))
 		pr->unsure_ms = now_ms;
-	if (path->is_silent && !is_own_line_proven(pr, path))
+	if (path->is_silent && !path->answers && !is_own_line_proven(pr, path))
 		p->alone_ms = now_ms;
 	is_quick |= may_be_back(pr, p, now_ms);
 	pr->quick_count += is_quick;
@@ -302,13 +303,22 @@ static void step_offer(struct prober *pr, struct prober_peer *p, const struct pr
 		    pr->arg);
 }
 
+/* A peer that was dead must reach the nodes that have served its flows meanwhile, or it would take those flows back.
+ * If this node was the absent one, the peer has kept its other tunnels. */
+static bool is_returning(const struct prober_peer *p, uint64_t now_ms)
+{
+	if (p->tunnel.is_silent)
+		return is_within(p->dead_ms, WAY_BACK_MS, now_ms);
+	return is_within(p->dead_ms, REOPEN_MS, now_ms) && !is_within(p->alone_ms, BACK_MS, now_ms);
+}
+
 /* If no peer answers any ping while gossip works, a firewall on this machine may drop the pings. Traffic bypasses that firewall. */
 static bool is_cut(const struct prober *pr, const struct prober_peer *p, uint64_t now_ms)
 {
-	if (!p->tunnel.is_silent || p->site_state == PROBER_SITE_USED)
+	if (p->site_state == PROBER_SITE_USED)
 		return false;
-	if (p->bypass.is_used)
-		return p->is_cut && is_within(p->dead_ms, WAY_BACK_MS, now_ms);
+	if (!p->tunnel.is_silent || p->bypass.is_used)
+		return p->is_cut && is_returning(p, now_ms);
 	return p->is_cut || !pr->mesh.is_gossip_answered || p->lost_outside >= OUTSIDE_PINGS ||
 	       (!p->tunnel.answers && is_own_line_proven(pr, &p->tunnel));
 }

@@ -128,6 +128,23 @@ static void test_cut_when_the_own_line_returns_then_dead_peers_follow_the_first(
 	assert_in_range(gone->sent[DP_PING_TUNNEL], 1, 2);
 }
 
+static void test_cut_when_a_dead_peer_returns_then_it_gets_time_for_its_other_tunnels(void **state)
+{
+	(void)state;
+	for (int was_alone = 0; was_alone < 2; was_alone++) {
+		struct line *l = begin(2, true);
+
+		l[0].loss_pct = 100;
+		l[1].loss_pct = was_alone ? 100 : 0;
+		l->facts.is_dead = true;
+		run(10000);
+		l[0].loss_pct = l[1].loss_pct = 0;
+		l->facts.is_dead = false;
+		assert_in_range(until_cut(l, false, 2000), was_alone ? 0 : 950,
+				was_alone ? 400 : 1100);
+	}
+}
+
 static void test_tried_when_a_peer_joins_then_after_its_verdict_and_a_pause(void **state)
 {
 	(void)state;
@@ -500,6 +517,8 @@ int main(void)
 		cmocka_unit_test(test_cut_when_the_own_line_fails_then_idle_peers_follow),
 		cmocka_unit_test(
 			test_cut_when_the_own_line_returns_then_dead_peers_follow_the_first),
+		cmocka_unit_test(
+			test_cut_when_a_dead_peer_returns_then_it_gets_time_for_its_other_tunnels),
 		cmocka_unit_test(test_tried_when_a_peer_joins_then_after_its_verdict_and_a_pause),
 		cmocka_unit_test(test_cut_when_the_line_is_lossy_then_never),
 		cmocka_unit_test(test_lossy_when_the_loss_is_heavy_then_soon_and_until_it_ends),
