@@ -212,6 +212,7 @@ enum dp_node_state {
 #define DP_NODE_ABROAD 4u /* in another region */
 #define DP_NODE_NO_ENDPOINT 8u /* it reaches other such nodes through a relay (dp_mesh_relay.h) */
 #define DP_NODE_LOSSY 16u      /* its tunnel is lossy or narrow, so new flows prefer other nodes */
+#define DP_NODE_KNOWS_AGES 32u /* it understands DP_TOKEN_AGE() */
 
 /* ---- dp_known (HASH): mesh address -> node index; GRE from any other source is dropped. Writer edged. */
 struct dp_addr_key {
@@ -330,6 +331,9 @@ DP_ASSERT_SIZE(struct dp_local, 256);
 #define DP_TOKEN_NONE 0xffffffu /* the packet is to begin no flow */
 /* In a search: the sender serves the packet's client at present. An older worker reads it as an unknown backend. */
 #define DP_TOKEN_CLIENT_ACTIVE DP_TOKEN(DP_LOCAL_MAX - 1, 0x3feu)
+/* Like DP_TOKEN_NONE, from a worker that has an assured flow with these ports. That flow has been silent for so many seconds. */
+#define DP_TOKEN_AGE(silent_s) DP_TOKEN(DP_LOCAL_MAX - 1, silent_s)
+#define DP_TOKEN_AGE_MAX_S 1000u
 #define DP_TOKEN_SLOT(token) ((token)&0x3fffu)
 #define DP_TOKEN_USE(token) (((token) >> DP_TOKEN_SLOT_BITS) & 0x3ffu)
 

@@ -218,6 +218,13 @@ static __always_inline int dp_flow_is_superseded(const struct dp_work *w, const 
 	return dp_ago_s(r->seen_s) > DP_DOUBT_S && dp_flow_may_ask(w, l);
 }
 
+/* Has the asking worker served this flow since its last packet here? Each node rounds its times to seconds. */
+static __always_inline int dp_flow_has_moved(const struct dp_work *w, const struct dp_flow_fwd *f)
+{
+	return dp_second_is_doubt(w) && dp_key_has_age(w->tunnel.key) &&
+	       dp_ago_s(f->seen_s) > (__s32)DP_TOKEN_USE(w->tunnel.key) + 1;
+}
+
 /* Has the flow ended, so that dp_work.pkt belongs to another one? */
 /* Work: reads hop, pkt, tunnel. */
 __noinline int dp_flow_is_over(struct dp_work *w, const struct dp_flow_fwd *f,
@@ -231,7 +238,8 @@ __noinline int dp_flow_is_over(struct dp_work *w, const struct dp_flow_fwd *f,
 	    dp_flow_is_idle(r->seen_s, l->svc_idx, w->pkt.l4_proto, r->state, is_assured))
 		return 1;
 	if (w->pkt.l4_proto != IPPROTO_TCP)
-		return dp_slot_has_changed(f->slot, f->seen_s) && !(r->state & DP_FLOW_CLAIMED);
+		return (dp_slot_has_changed(f->slot, f->seen_s) || dp_flow_has_moved(w, f)) &&
+		       !(r->state & DP_FLOW_CLAIMED);
 	/* The client uses its port again, or repeats a SYN that a failed backend has not answered. */
 	if (dp_is_syn(&w->pkt))
 		return (r->state & DP_FLOW_ENDS) || (!is_assured && dp_slot_is_dead(l));
@@ -240,11 +248,19 @@ __noinline int dp_flow_is_over(struct dp_work *w, const struct dp_flow_fwd *f,
 
 /* A UDP flow that was silent may have moved. The result is as of dp_flow_here(). */
 static __always_inline enum dp_step dp_flow_resume(struct dp_work *w, const struct dp_local *l,
-						   struct dp_flow_fwd *f)
+						   struct dp_flow_fwd *f, __u32 is_assured)
 {
-	if (!w->tunnel.seq || dp_second_marks(w) || dp_ago_s(f->seen_s) <= DP_DOUBT_S ||
-	    (f->state & DP_FLOW_CLAIMED))
+	__s32 silent_s;
+
+	if (!w->tunnel.seq || dp_second_marks(w) || (f->state & DP_FLOW_CLAIMED))
 		return DP_GO;
+	silent_s = dp_ago_s(f->seen_s);
+	if (silent_s <= DP_DOUBT_S)
+		return DP_GO;
+	/* An assured flow has its backend, so the edge's token is not needed. */
+	if (is_assured && (__u32)silent_s <= DP_TOKEN_AGE_MAX_S)
+		w->tunnel.key =
+			DP_GRE_KEY(DP_GRE_KEY_FLAGS(w->tunnel.key), DP_TOKEN_AGE((__u32)silent_s));
 	w->choice.svc_idx = l->svc_idx;
 	return dp_flow_doubt(w, f);
 }
@@ -264,7 +280,7 @@ __noinline enum dp_step dp_flow_update(struct __sk_buff *skb, struct dp_flow_fwd
 	r = w && l ? dp_rev_of(w, l, f, is_assured) : 0;
 	if (!r || dp_flow_is_over(w, f, r, is_assured))
 		return DP_IS_STALE;
-	out = w->pkt.l4_proto == IPPROTO_TCP ? DP_GO : dp_flow_resume(w, l, f);
+	out = w->pkt.l4_proto == IPPROTO_TCP ? DP_GO : dp_flow_resume(w, l, f, is_assured);
 	if (out != DP_GO || dp_socket_ignores(skb, w, r))
 		return out;
 	is_current = dp_flow_is_current(w, f);

@@ -11,12 +11,11 @@
 /* Writers TC; reader edged, in each tick. Full: the datagram continues without a copy. */
 DP_RING(dp_copies, 512 << 10);
 
-/* Does an exchange with that node get copies? `key` is the GRE key of the question or of the answer. dp_hop_doubt() sets no token. */
+/* Does an exchange with that node get copies? `key` is the GRE key of the question or of the answer. */
 static __always_inline int dp_copy_is_due(const struct dp_node *node, __u32 key)
 {
 	return node && ((node->flags & DP_NODE_ABROAD) ||
-			(key & ~DP_GRE_KEY(DP_GRE_F_FINAL, 0)) ==
-				DP_GRE_KEY(DP_GRE_F_SECOND, DP_TOKEN_NONE));
+			dp_key_is_doubt(key & ~DP_GRE_KEY(DP_GRE_F_FINAL, 0)));
 }
 
 /* Does dp_work.wrap ask such a node, which has not listed this flow? udp_suspect=stay would repeat a question to a suspect node. */

@@ -217,16 +217,30 @@ static __always_inline enum dp_step dp_hop_to(struct dp_work *w, __u32 node_idx,
 	return dp_hop_with(w, node_idx, marks, edge->node_num, reason);
 }
 
-/* Asks for a flow of which this worker has an entry too. The packet needs no token to come back. */
+/* Has the key a DP_TOKEN_AGE()? Its flags must show that it belongs to dp_hop_doubt(). */
+static __always_inline int dp_key_has_age(__u32 key)
+{
+	return DP_TOKEN_SLOT(key) == DP_LOCAL_MAX - 1 && DP_TOKEN_USE(key) <= DP_TOKEN_AGE_MAX_S;
+}
+
+/* Is this the key of a question from dp_hop_doubt()? */
+static __always_inline int dp_key_is_doubt(__u32 key)
+{
+	return DP_GRE_KEY_FLAGS(key) == DP_GRE_F_SECOND &&
+	       (DP_GRE_KEY_TOKEN(key) == DP_TOKEN_NONE || dp_key_has_age(key));
+}
+
+/* Asks for a flow of which this worker has an entry too. The packet needs no backend's token to come back. */
 static __always_inline enum dp_step dp_hop_doubt(struct dp_work *w, __u32 node_idx)
 {
-	w->tunnel.key |= DP_TOKEN_NONE;
+	if (!dp_key_has_age(w->tunnel.key) || !dp_node_has(node_idx, DP_NODE_KNOWS_AGES))
+		w->tunnel.key |= DP_TOKEN_NONE;
 	return dp_hop_to(w, node_idx, DP_GRE_F_SECOND, DP_R_PASSED_ON);
 }
 
 static __always_inline int dp_second_is_doubt(const struct dp_work *w)
 {
-	return w->tunnel.key == DP_GRE_KEY(DP_GRE_F_SECOND, DP_TOKEN_NONE);
+	return dp_key_is_doubt(w->tunnel.key);
 }
 
 static __always_inline enum dp_step dp_hop_back(struct dp_work *w)

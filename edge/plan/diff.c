@@ -229,6 +229,8 @@ static int diff_node(struct plan_work *w, const struct plan_node_ent *old, size_
 			  .flags = (node_id_cmp(&n->id, w->self) == 0 ? DP_NODE_SELF : 0) |
 				   (n->is_summary ? DP_NODE_FAR : 0) |
 				   (n->is_lossy ? DP_NODE_LOSSY : 0) |
+				   (n->node.capabilities & MODEL_KNOWS_FLEET ? DP_NODE_KNOWS_AGES
+									     : 0) |
 				   (route_has_no_endpoint(&n->node) ? DP_NODE_NO_ENDPOINT : 0) |
 				   (route_is_near(w->view, n) ? 0 : DP_NODE_ABROAD)},
 	};
