@@ -175,7 +175,7 @@ class Oracle:
         return max(case.began + PROMISE_S, max(losses[:needed] + shown) + NOTICE_S)
 
     def _first_room(self):
-        """If long polls held all places of a victim, return when the first one ended."""
+        """If long polls held all places of a victim, return when one ended."""
         case = self.case
         for backend in self.broken if self.has("max-conns=4 app=polls") else ():
             ends = [
