@@ -77,6 +77,14 @@ change service rm game
 ok 'an export keeps the backend of a removed service as a comment' shows '# ?backend game' nyc-1 export
 ok '... with a warning' like "$(lab_ctl nyc-1 export 2>&1 >/dev/null)" '*warning: 1 object*only as a comment*'
 ok '... and so applies' lab_ctl nyc-1 apply <(lab_ctl nyc-1 export) --yes
+# A node stores the records of other nodes a moment after it has applied them.
+has_stored_removal() {
+	python3 -c 'import sqlite3, sys
+sql = "SELECT count(*) FROM record WHERE CAST(key AS TEXT) LIKE ? OR (key = ? AND is_tombstone)"
+sys.exit(sqlite3.connect(sys.argv[1], uri=True).execute(sql, (sys.argv[2] + "%", b"game")).fetchone() != (2,))' \
+		"file:$LAB_DIR/ams-1/state/edge.db?mode=ro" "$ID"
+}
+ok 'the other node stores the removal' soon has_stored_removal
 lab_kill nyc-1 edged KILL
 lab_kill ams-1 edged KILL
 lab_start ams-1 edged
