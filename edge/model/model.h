@@ -73,8 +73,7 @@ struct model_share { /* edge/model/share.h; unused entries are zero */
 /* The flags of the node record are used up. Readers ignore the capabilities that they do not know. */
 enum model_capability {
 	MODEL_KNOWS_HISTORY = 1, /* and the policy protect */
-	MODEL_KNOWS_FLEET =
-		2, /* fleet tokens, ephemeral nodes, default health checks and DP_TOKEN_AGE() */
+	MODEL_KNOWS_FLEET = 2,	 /* fleet tokens, ephemeral nodes, default checks and flow ages */
 };
 #define MODEL_EPHEMERAL_S 120 /* the default of model_node.ephemeral_s */
 #define MODEL_EPHEMERAL_S_MAX 86400

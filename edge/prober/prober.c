@@ -33,7 +33,8 @@
 #define GRACE_IDLE_MS 5000u
 /* A peer that was dead or unknown needs so long to open its other tunnels, and to find its own relay to this node. */
 #define WAY_BACK_MS 3000u
-#define REOPEN_MS 1000u /* is enough if its tunnels still have their keys, and it needs no relay */
+/* This is enough for a peer whose tunnels still have their keys, and that needs no relay. */
+#define REOPEN_MS 1000u
 #define AVOIDED_MS 60000u /* a lossy peer may have no traffic only because it is avoided */
 #define OUTSIDE_PINGS 12u /* so many lost ones rule out this machine's firewall */
 #define SITE_LOSSY 3u	  /* more lost pings, of 64, than in the tunnel */

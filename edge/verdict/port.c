@@ -510,8 +510,8 @@ void verdict_port_suspect(struct verdict_port *p)
 	if (p->fault || p->silence.findings)
 		return;
 	p->silence.findings = 1;
-	p->silence.is_unaccepted =
-		true; /* so that replies to older flows do not end the suspicion */
+	/* Replies to older flows must not end the suspicion. */
+	p->silence.is_unaccepted = true;
 }
 
 bool verdict_port_was_idle(const struct verdict_port *p, uint64_t now_ms)
