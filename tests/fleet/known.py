@@ -63,7 +63,8 @@ OF_LAST_RELEASE = [
     Known(
         "with local=prefer and dial 0, a worker of the last release hands nothing over",
         "step: the service does not work before the fault",
-        lambda case: case.has("old=first local=prefer dial=fra:0 max-conns=4"),
+        lambda case: case.has("local=prefer dial=fra:0 max-conns=4")
+        and (case.has("old=first") or has_old_worker(case)),
     ),
     Known(
         "on a worker of the last release, a flood evicts UDP flows that await a reply",
