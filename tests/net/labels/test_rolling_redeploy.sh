@@ -94,6 +94,8 @@ for round in $(seq "$ROUNDS"); do
 done
 touch "$LAB_DIR/done"
 wait "${load[@]}"
+# After a lost query, dnsprobe sends nothing for 2 s. The last container may have started in that pause.
+lab_in c "$OUT/lab/dnsprobe" $VIP 53 whoami.lab 1 2 >>"$LAB_DIR/queries" 2>/dev/null
 
 stops=$((ROUNDS * ${#PLACES[@]}))
 cat "$LAB_DIR"/downloads.* >"$LAB_DIR/all"
