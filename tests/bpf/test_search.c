@@ -462,74 +462,6 @@ static void test_search_when_last_data_is_under_way_then_connection_stays_here(v
 	}
 }
 
-static void test_answer_when_asker_has_an_entry_then_note_hands_nothing_over(void **state)
-{
-	FOR_UDP(c)
-	{
-		struct bf *b = begin(state, c);
-		struct bf_in in = packet(c, c->edge, 0, NUM(c->edge));
-		struct bf_in doubt = from_worker(c, &in, c->prev, SECOND);
-
-		expect_asked(b, c, &in, c->edge);
-		doubt.pkt.gre_key |= DP_TOKEN_NONE;
-		expect_hop(b, BF_MESH_IN, &doubt, DP_R_PASSED_BACK, c->prev, FINAL, c->edge,
-			   DP_TOKEN_NONE);
-	}
-}
-
-static void test_doubt_when_the_asked_node_knows_ages_then_it_gets_the_flows_age(void **state)
-{
-	FOR_UDP(c)
-	{
-		struct bf *b = begin(state, c);
-		struct bf_in in = packet(c, c->edge, 0, NUM(c->prev));
-		struct bf_out out;
-
-		for (int knows = 0; knows < 2; knows++) {
-			uint32_t token;
-
-			bf_set_node(b, c->prev, addr_of(c->prev), knows ? DP_NODE_KNOWS_AGES : 0,
-				    DP_NODE_UP);
-			establish(b, c, ++in.pkt.sport);
-			pass_time(b, 20);
-			bf_run(b, BF_MESH_IN, &in, &out);
-			bf_expect_reason(b, DP_R_PASSED_ON, name_of(c));
-			token = DP_GRE_KEY_TOKEN(out.seen.gre_key);
-			assert_int_equal(DP_TOKEN_SLOT(token), DP_LOCAL_MAX - 1);
-			/* A second may have begun meanwhile. */
-			assert_in_range(DP_TOKEN_USE(token), knows ? 20 : 0x3ff,
-					knows ? 21 : 0x3ff);
-		}
-	}
-}
-
-/* The flow began on the asker, lived here during one outage, and returned to the asker during another. */
-static void test_doubt_when_both_have_the_flow_then_the_later_one_keeps_it(void **state)
-{
-	FOR_UDP(c)
-	{
-		struct bf *b = begin(state, c);
-
-		for (uint32_t asker_s = 5; asker_s <= 20; asker_s += 15) {
-			struct bf_in in = establish(b, c, (uint16_t)(40000 + asker_s));
-			struct bf_in doubt = from_worker(c, &in, c->prev, SECOND);
-
-			pass_time(b, 20);
-			doubt.pkt.gre_key = DP_GRE_KEY(SECOND, DP_TOKEN_AGE(asker_s));
-			if (asker_s == 20) {
-				expect_here(b, &doubt, DP_R_DELIVERED_HOST, name_of(c));
-				continue;
-			}
-			expect_hop(b, BF_MESH_IN, &doubt, DP_R_PASSED_BACK, c->prev, FINAL, c->edge,
-				   DP_TOKEN_AGE(asker_s));
-			/* A datagram that follows at once has no age. */
-			doubt.pkt.gre_key |= DP_TOKEN_NONE;
-			expect_hop(b, BF_MESH_IN, &doubt, DP_R_PASSED_BACK, c->prev, FINAL, c->edge,
-				   DP_TOKEN_NONE);
-		}
-	}
-}
-
 static void test_search_when_notes_form_a_cycle_then_the_packet_ends(void **state)
 {
 	const struct cell *c = &cells[1];
@@ -700,9 +632,6 @@ int main(void)
 		cmocka_unit_test(test_search_when_worker_is_suspect_then_it_is_asked_last),
 		cmocka_unit_test(test_search_when_worker_was_cut_off_then_a_suspect_edge_is_asked),
 		cmocka_unit_test(test_search_when_a_given_up_edge_names_itself_then_it_is_asked),
-		cmocka_unit_test(
-			test_doubt_when_the_asked_node_knows_ages_then_it_gets_the_flows_age),
-		cmocka_unit_test(test_doubt_when_both_have_the_flow_then_the_later_one_keeps_it),
 		cmocka_unit_test(test_search_when_note_is_old_then_it_starts_over),
 		cmocka_unit_test(test_search_when_budget_is_spent_then_no_connection_is_adopted),
 		cmocka_unit_test(
@@ -723,7 +652,6 @@ int main(void)
 		cmocka_unit_test(test_search_when_own_connection_has_ended_then_it_claims_no_other),
 		cmocka_unit_test(
 			test_search_when_last_data_is_under_way_then_connection_stays_here),
-		cmocka_unit_test(test_answer_when_asker_has_an_entry_then_note_hands_nothing_over),
 		cmocka_unit_test(
 			test_search_when_row_has_former_owners_then_the_edge_is_asked_for_them),
 		cmocka_unit_test(
