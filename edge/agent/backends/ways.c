@@ -73,6 +73,7 @@ static void find_way(struct own_backend *o, bool is_route_known)
 		set_way(o, &way, err ? e.text : NULL);
 		return;
 	}
+	/* The route is there, so the connections are not kept: another program may have the port. */
 	if (o->proxy_error == -ENOTCONN)
 		err_set(&e, 0, "edgeproxy is not running; see systemctl status edgeproxy.socket");
 	else
