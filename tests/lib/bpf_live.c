@@ -4,7 +4,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/if.h>
+#include <net/if.h>
 #include <linux/if_link.h>
 #include <linux/if_tun.h>
 #include <linux/virtio_net.h>
@@ -21,8 +21,7 @@
 
 #include <netinet/in.h>
 
-/* <net/if.h> and <linux/if.h> don't go together. */
-unsigned int if_nametoindex(const char *name);
+#include "tests/lib/own_address.h"
 
 #define WAIT_MS 5000
 
@@ -116,6 +115,9 @@ static int group_setup(void **state, int mesh_flags)
 			print_error("failed: %s\n", net_setup[i]);
 			return -1;
 		}
+	if (wait_for_own_address("2001:db8:1::5") || wait_for_own_address("fd17::1") ||
+	    wait_for_own_address("fd99::1"))
+		return -1;
 	if (mesh_flags & IFF_NAPI && merge_on_mesh()) {
 		print_error("no merging on the mesh device\n");
 		return -1;

@@ -13,6 +13,8 @@
 #include <cmocka.h>
 
 #include "edge/health/local_route.h"
+#include "edge/os/run.h"
+#include "tests/lib/own_address.h"
 
 static const char patterns[][32] = {"br-none", "eagt-b*"};
 
@@ -34,7 +36,7 @@ static int setup(void **state)
 			   "ip route add blackhole 10.99.0.1/32") == 0;
 	if (!has_netns)
 		print_message("# skipped: needs root and ip(8)\n");
-	return 0;
+	return has_netns ? wait_for_own_address("fd80::1") || wait_for_own_address("fd81::1") : 0;
 }
 
 static void test_deliver_find_when_refused_or_found_then_says_so(void **state)
@@ -135,11 +137,13 @@ static void test_deliver_watch_when_address_comes_then_wakes(void **state)
 	(void)state;
 	if (!has_netns)
 		skip();
+	/* The devices of the other tests still report their carriers and link-local addresses. */
+	assert_int_equal(unshare(CLONE_NEWNET), 0);
 	p.fd = deliver_watch_open();
 	assert_true(p.fd >= 0);
-	(void)deliver_watch_drain(p.fd, &cache, NULL, NULL);
 	assert_false(deliver_watch_drain(p.fd, &cache, NULL, NULL));
-	assert_int_equal(system("ip addr add 10.82.0.1/24 dev eagt-u0"), 0);
+	assert_int_equal(RUN(&(struct err){0}, "ip", "addr", "add", "10.82.0.1/24", "dev", "lo"),
+			 0);
 	assert_int_equal(poll(&p, 1, 5000), 1);
 	assert_true(deliver_watch_drain(p.fd, &cache, NULL, NULL));
 	assert_false(deliver_watch_drain(p.fd, &cache, NULL, NULL));

@@ -15,6 +15,7 @@
 #include <cmocka.h>
 
 #include "edge/health/listener.h"
+#include "tests/lib/own_address.h"
 
 #define PORT 7000
 #define NOBODY 65534
@@ -32,7 +33,8 @@ static int setup(void **state)
 	}
 	return system("ip link set lo up && ip link add u0 up type veth peer name u1 && ip link "
 		      "set u1 up && "
-		      "ip addr add 10.80.0.1/24 dev u0 && ip addr add fd80::1/64 dev u0 nodad");
+		      "ip addr add 10.80.0.1/24 dev u0 && ip addr add fd80::1/64 dev u0 nodad") ||
+	       wait_for_own_address("fd80::1");
 }
 
 static struct ip_addr ip(const char *text)
