@@ -409,10 +409,12 @@ static bool may_have_lucky_sibling(const struct verdict_port *p)
 	       p->history->asked_ms < p->comparison.level_ms + LEAD_MS;
 }
 
-/* A port that has never replied knows its clients only from their handshakes, which junk completes too. */
+/* A port that has never replied knows its clients only from their handshakes, which junk completes too. But a working
+ * application closes those connections. */
 static bool may_have_only_strangers(const struct verdict_port *p)
 {
-	bool has_vouched_client = p->past.replied_ms || p->sibling.legacy || has_taken_client(p);
+	bool has_vouched_client = p->past.replied_ms || p->sibling.legacy || has_taken_client(p) ||
+				  p->past.failures >= FAILED_FLOWS;
 
 	return p->is_pinned && (!p->share.is_witnessed || !has_vouched_client);
 }
@@ -433,7 +435,7 @@ bool verdict_is_below_siblings(const struct verdict_port *p)
 	/* A standby that does not count must not raise the share of the other siblings either. */
 	float share = best < p->sibling.share_max ? MIN(best, sibling_share(p)) : sibling_share(p);
 	bool is_diluted = share < SIBLING_SHARE_MIN;
-	bool may_be_junk = (p->is_pinned && !s->is_witnessed) || (s->served && !s->is_loss);
+	bool may_be_junk = may_have_only_strangers(p) || (s->served && !s->is_loss);
 	/* A sibling with few flows understates its share. */
 	float clean_share = typical_share(p) * MIN(SIBLING_SHARE_CLEAN, s->asked / (s->asked + 4));
 	float evidence;

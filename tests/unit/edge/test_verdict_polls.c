@@ -100,6 +100,19 @@ static void test_pinned_strangers_may_send_only_long_polls(void **state)
 	assert_int_equal(examine_pinned_strangers(1, false), FAULT_MUTE);
 }
 
+/* Junk completes handshakes too, so they make no witnesses for a port that has never replied. */
+static void test_pinned_junk_is_no_fault_beside_a_sibling_with_junk(void **state)
+{
+	(void)state;
+	assert_int_equal(examine_pinned_strangers(0.64f, true), FAULT_NONE);
+	port.past.replied_ms = 0;
+	port.share.is_witnessed = true;
+	assert_false(verdict_is_below_siblings(&port));
+	/* A hung application keeps the connections that its clients have closed. */
+	port.past.failures = 4;
+	assert_true(verdict_is_below_siblings(&port));
+}
+
 static void test_a_full_sibling_must_go_on_serving_beside_a_port_without_a_past(void **state)
 {
 	(void)state;
@@ -278,6 +291,7 @@ int main(void)
 		cmocka_unit_test(
 			test_an_older_or_unheard_sibling_with_a_limit_may_hand_over_only_polls),
 		cmocka_unit_test(test_pinned_strangers_may_send_only_long_polls),
+		cmocka_unit_test(test_pinned_junk_is_no_fault_beside_a_sibling_with_junk),
 		cmocka_unit_test(test_a_fault_ends_when_half_of_its_waiting_flows_get_late_replies),
 		cmocka_unit_test(test_late_polls_do_not_prolong_a_failed_trial),
 		cmocka_unit_test(test_a_late_poll_does_not_show_that_replies_pass_again),
