@@ -7,6 +7,7 @@
 
 #include "edge/agent/backends/backends.h"
 #include "edge/base/log.h"
+#include "edge/os/netlink.h"
 
 #define LOOK_MS 100 /* between two looks at all ways, however often routes change */
 /* Looks take at most a tenth of the CPU time. A look can also wait long for a lock in the kernel, which must not delay the next. */
@@ -48,6 +49,14 @@ static void set_way(struct own_backend *o, const struct deliver_way *way, const 
 		o->way = *way;
 }
 
+static bool has_left_bridge(const struct own_backend *o)
+{
+	struct nl_route route;
+
+	return o->way.ifindex && (nl_route_lookup(&o->model.addr, 0, &route) ||
+				  (uint32_t)route.oif != o->way.ifindex);
+}
+
 /* is_route_known: o->way is still the kernel's route. */
 static void find_way(struct own_backend *o, bool is_route_known)
 {
@@ -61,6 +70,11 @@ static void find_way(struct own_backend *o, bool is_route_known)
 		err = deliver_find_cached(&o->model.addr, a->cfg.bridge, a->cfg.bridge_count,
 					  &a->backends->ways.bridges, &way, &e);
 	o->is_route_lost = err;
+	if (err == -EHOSTUNREACH && has_left_bridge(o))
+		err_set(&e, err,
+			"the route to %s through %s is lost; check that this device is up and has "
+			"its address and routes",
+			ip_text(&o->model.addr, text), o->way.ifname);
 	if (!err && (!way.ifindex || (o->way.ifindex && way.ifindex != o->way.ifindex)))
 		o->guest = (struct guest_state){0};
 	if (!err)

@@ -112,6 +112,7 @@ flap() { # the link, and then the routes until edged has noticed and the clients
 	host ip link set p-flapping down && lab_nap 0.3 && host ip link set p-flapping up || return 1
 	for a in $(addresses flapping); do host ip route add unreachable "$a" || return 1; done
 	is_gone flapping && lab_ctl fra-2 wait --converged && send flapping && lab_nap 0.3 || return 1
+	like "$(lab_ctl fra-2 status)" '*the route to 10.88.1.* through br0 is lost*' || return 1
 	for a in $(addresses flapping); do host ip route del unreachable "$a" || return 1; done
 	lab_wait 'it passes' 5 has_health flapping 'passing *' && ! grep 'backend=flapping/.* is gone from' "$LAB_DIR/fra-2/edged.log"
 }
