@@ -244,6 +244,7 @@ for name, damage in {
     "port-full-queue": full_queue(NODE, "{id}"),
     "port-down": link(NODE, "{id}", "down", "up"),
     "port-removed": link(NODE, "{id}", "nomaster", "master br0"),
+    "route-lost": added(NODE, "ip route add unreachable {addr}"),
     "stale-neighbour": shell(
         NODE,
         "ip neigh replace {addr} dev br0 lladdr 02:00:00:00:00:fe",
@@ -255,7 +256,7 @@ for name, damage in {
         "worker",
         damage,
         needs=CONTAINED,
-        ends=name in ("port-down", "port-removed"),
+        ends=name in ("port-down", "port-removed", "route-lost"),
     )
 fault(
     "container-moved",
