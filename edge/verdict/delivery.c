@@ -96,8 +96,12 @@ static void hold_replies(struct verdict_delivery *d, const struct verdict_port *
 {
 	uint32_t served = prompt_flows(t);
 
-	if (!served && t->tally[DP_TALLY_LATE])
+	if (!served && t->tally[DP_TALLY_LATE]) {
+		/* The latest reply may be a lost one that the kernel has repeated. */
+		if (verdict_client_tag(&t->served) != t->clients.served)
+			t->served = (struct ip_addr){0};
 		return;
+	}
 	/* A client counts as served only when its sample does. A port that never replies has no samples. */
 	if (served || t->sign[DP_SIGN_REPLY] || p->past.replied_ms)
 		t->served = (struct ip_addr){0};

@@ -224,6 +224,24 @@ static void test_strangers_that_take_no_reply_become_no_usual_clients(void **sta
 	}
 }
 
+static void test_a_repeated_reply_beside_a_long_poll_makes_no_usual_client(void **state)
+{
+	const struct ip_addr poller = address(USUAL), stranger = address(STRANGER);
+	const struct verdict_samples none = {.pause_ms = 125, .look = look};
+	struct verdict_traffic t = {.sign[DP_SIGN_REPLY] = 2,
+				    .tally = {[DP_TALLY_SERVED] = 1, [DP_TALLY_LATE] = 1},
+				    .served = stranger,
+				    .clients.served = verdict_client_tag(&poller)};
+
+	(void)state;
+	begin(1000);
+	play(3000, (struct stream){ARRIVES, 1000, USUAL},
+	     (struct stream){LOSES_BODY, TICK_MS, STRANGER});
+	(void)verdict_delivery_step(&w.delivery, &w.port, &none, &t, w.now_ms);
+	verdict_port_observe(&w.port, &t, w.now_ms);
+	assert_false(verdict_port_knows(&w.port, &stranger));
+}
+
 /* Their replies counted as served until the first sample showed a loss. */
 static void test_such_strangers_do_not_raise_the_past_of_a_port(void **state)
 {
@@ -483,6 +501,7 @@ int main(void)
 			test_each_loss_gets_its_name_within_eight_seconds_and_ends_with_the_repair),
 		cmocka_unit_test(test_slow_clients_are_no_fault),
 		cmocka_unit_test(test_strangers_that_take_no_reply_become_no_usual_clients),
+		cmocka_unit_test(test_a_repeated_reply_beside_a_long_poll_makes_no_usual_client),
 		cmocka_unit_test(test_such_strangers_do_not_raise_the_past_of_a_port),
 		cmocka_unit_test(test_one_lost_reply_names_a_silence_but_not_a_later_one),
 		cmocka_unit_test(test_neither_long_polls_nor_a_late_body_end_the_fault),
