@@ -549,6 +549,7 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 	/* A socket behind a NAT rule seems absent until its first answer, but it refuses nobody. */
 	bool may_be_hidden = p->past.visibility == VERDICT_UNTESTED && !has_refused;
 	bool has_accepted_none = p->round.sign[DP_SIGN_OPENED] && !p->round.sign[DP_SIGN_ACCEPTED];
+	enum fault earlier = p->silence.findings ? p->silence.found : FAULT_NONE;
 
 	if (p->trial_ms && (p->proof.at_ms || (p->l4_proto == IPPROTO_UDP && !udp_requests(p, x))))
 		return p->fault;
@@ -557,7 +558,7 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 	if (is_filtering(p, x) && !p->share.is_witnessed && p->past.replied_ms)
 		return FAULT_NONE;
 	if (has_own_counters(p, x) && !udp_requests(p, x))
-		return p->share.served ? FAULT_NONE : udp_stop(p, x);
+		return p->share.served ? FAULT_NONE : udp_stop(p, x) ?: earlier;
 	/* Whatever stops all SYNs also stops the acknowledgments of the last replies. */
 	if (explain_shortfall(p, p->past.lost_reply_ms) &&
 	    !(has_accepted_none && has_probe_vanished(p, x)))
@@ -568,8 +569,8 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 		return partial_cause(p, x);
 	if (x->is_selective)
 		return blocks_usual_clients(p, x) ? FAULT_BLOCKED : FAULT_NONE;
-	if (p->l4_proto == IPPROTO_UDP && p->silence.findings && p->silence.found)
-		return p->silence.found;
+	if (p->l4_proto == IPPROTO_UDP && earlier)
+		return earlier;
 	if (p->l4_proto == IPPROTO_UDP)
 		return x->is_guest && has_got_nothing(x) ? FAULT_BLOCKED : unreplied(p, x);
 	if (MAX(p->past.accepted_ms, p->past.stuck_ms) < p->share.since_ms || has_accepted_none)

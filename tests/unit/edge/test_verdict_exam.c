@@ -316,6 +316,24 @@ static void test_an_earlier_examination_names_the_hop_of_a_container_without_req
 	assert_int_equal(verdict_examine(&port, &one_poll, now_ms).fault, FAULT_REPLY_LOST);
 }
 
+static void test_rare_requests_that_miss_a_container_are_named_between_them(void **state)
+{
+	const struct verdict_exam nothing = {FOUND, .is_guest = true};
+
+	(void)state;
+	begin_shortfall(UDP);
+	port.share.served = 0;
+	port.silence.witness_ms = now_ms;
+	port.round = (struct verdict_round){.sign = {[DP_SIGN_OPENED] = 1, [DP_SIGN_REQUEST] = 1}};
+	port.share.is_lasting = false;
+	verdict_port_exam_end(&port, verdict_examine(&port, &nothing, now_ms), now_ms);
+	assert_int_equal(port.fault, FAULT_NONE);
+
+	port.share.is_lasting = true;
+	verdict_port_exam_begin(&port, now_ms);
+	assert_int_equal(verdict_examine(&port, &nothing, now_ms).fault, FAULT_BLOCKED);
+}
+
 static void test_a_container_that_gets_no_request_is_not_mute_beside_a_late_reply(void **state)
 {
 	(void)state;
@@ -633,6 +651,7 @@ int main(void)
 			test_an_earlier_examination_names_the_hop_of_a_host_without_requests),
 		cmocka_unit_test(
 			test_a_host_is_not_blamed_when_its_allow_list_goes_after_the_strangers),
+		cmocka_unit_test(test_rare_requests_that_miss_a_container_are_named_between_them),
 		cmocka_unit_test(
 			test_a_container_that_gets_no_request_is_not_mute_beside_a_late_reply),
 		cmocka_unit_test(test_send_errors_between_examinations_name_the_hop),
