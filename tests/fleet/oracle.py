@@ -379,6 +379,11 @@ class Oracle:
         is_across |= self.has("announce=bgp variant=regions-cut-at-undrain")
         return is_across and began < mishap.until and mishap.since < began + BYPASS_S
 
+    def _was_ejected_by_old_worker(self, backend):
+        event = f"backend_ejected backend={backend.address}"
+        is_old = backend.node.name in self.case.mesh.old
+        return is_old and backend in self.misjudged and self.case.mesh.log_lines(event)
+
     def established_flows(self):
         for mishap in (m for holder in self.case.holders for m in holder.mishaps):
             backend, period = self.service.backends[mishap.server], mishap[:2]
@@ -388,6 +393,10 @@ class Oracle:
                 continue
             # After an outage, it also takes a client from an edge that it suspects.
             if self.is_old and self.case.fault.group and "split" in mishap.what:
+                continue
+            # An ejection moves UDP flows, also if the backend is healthy.
+            is_moved = mishap.protocol == "udp" and mishap.what.startswith("moved")
+            if is_moved and self._was_ejected_by_old_worker(backend):
                 continue
             # A new flow may visit the failed worker, which had its row before.
             is_unanswered = mishap.what.endswith(("flow (no reply)", "(no handshake)"))
@@ -399,7 +408,7 @@ class Oracle:
             # If the other edge holds the VIP, it cannot reach the backends of EDGE.
             is_during = self.case.calm_until < mishap.until < self.case.repaired
             if self._is_cut() and backend.node.name == EDGE and is_during:
-                if mishap.protocol == "udp" and mishap.what.startswith("moved"):
+                if is_moved:
                     continue
                 if is_final and self._has_outlasted_cut(mishap):
                     continue
