@@ -65,7 +65,7 @@ static bool serves_again(const struct verdict_port *p, uint64_t now_ms)
 /* The only backends that have replied are gone, and no connection has failed. */
 static bool has_become_one_way(const struct verdict_port *p, uint64_t now_ms)
 {
-	return p->is_pinned && p->fault == FAULT_MUTE && !p->past.replied_ms && !p->past.failures &&
+	return p->fault == FAULT_MUTE && !p->past.replied_ms && !p->past.failures &&
 	       !verdict_has_sibling_replied(p) && now_ms > p->fault_ms + TENTATIVE_MS;
 }
 

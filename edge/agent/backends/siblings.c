@@ -4,8 +4,8 @@
  * A backend whose requests go unanswered says so in its health record. For that time only, its siblings publish what share of each port's flows they serve,
  * and one of their clients. A backend with a fault does that unasked, for the siblings that take over.
  *
- * A backend that is removed, or whose node dies, cannot tell its heir anything. The heir's pinned clients do not reach another candidate
- * either. Backends with such clients therefore always publish which of their ports reply, and the others remember it.
+ * A backend that is removed, or whose node dies, cannot tell its heir anything. The heir may have no candidate to compare with either,
+ * or its clients may be pinned. Backends therefore always publish which of their ports reply, and the others remember it.
  */
 #include <sodium.h>
 #include <string.h>
@@ -16,7 +16,8 @@
 #define DOUBTS_MAX 256	     /* doubted backends of the mesh that get an answer */
 #define COMPARED_MS 3000u    /* the answer outlasts the doubt, which is looked for once a second */
 #define DEPARTED_SHARE 0.75f /* stands for the share of a sibling that has not published one */
-#define EXAMS_MAX 16u	     /* on this node; further ones would make each examination longer */
+#define WATCHED_MAX 64u /* backends of a service without pinned clients; each idle one walks them */
+#define EXAMS_MAX 16u	/* on this node; further ones would make each examination longer */
 
 static bool is_sibling(const struct own_backend *o, const struct route_backend *b)
 {
@@ -52,26 +53,21 @@ static void hear_drained(struct own_backend *o, uint64_t shares)
 				     (struct verdict_relation){.is_unused = true});
 }
 
-static bool lacks_past(const struct verdict_port *p)
-{
-	return p->is_pinned && !p->past.replied_ms;
-}
-
 void agent_siblings_watch_departures(struct own_backend *o)
 {
 	const struct world *w = o->agent->world;
 	struct own_repliers *r = &o->repliers;
 	const struct route_backend *b;
 	struct route_walk walk;
-	bool is_needed = false;
-	uint32_t count = 0;
+	uint32_t count = 0, left = 0;
 
 	for (size_t i = 0; i < o->port_count; i++)
-		is_needed |= lacks_past(&o->port[i].record);
-	if (!is_needed || !w || !w->routes)
+		if (!o->port[i].record.past.replied_ms)
+			left = o->port[i].record.is_pinned ? UINT32_MAX : WATCHED_MAX;
+	if (!left || !w || !w->routes)
 		return;
 	route_walk_begin(&walk, w->routes, &w->view, o->model.service);
-	while ((b = route_walk_next(&walk))) {
+	for (; left && (b = route_walk_next(&walk)); left--) {
 		uint16_t ports = w->health[b - w->view.backend].comparison.prompt_ports;
 
 		if (ports && is_sibling(o, b) && route_node_is_up(&w->view.node[b->node_idx])) {
@@ -92,8 +88,10 @@ static void hear_departed(struct own_backend *o)
 		return;
 	for (size_t i = 0; i < o->port_count; i++) {
 		struct verdict_port *p = &o->port[i].record;
+		bool can_compare = r->count && !p->is_pinned;
 
-		if (lacks_past(p) && (r->ports >> i & 1) && !p->sibling.legacy)
+		if (!p->past.replied_ms && !can_compare && (r->ports >> i & 1) &&
+		    !p->sibling.legacy)
 			p->sibling.legacy = DEPARTED_SHARE;
 	}
 }
@@ -215,11 +213,8 @@ uint16_t agent_siblings_lasting_ports(const struct own_backend *o)
 {
 	uint16_t ports = 0;
 
-	for (size_t i = 0; i < o->port_count; i++) {
-		const struct verdict_port *p = &o->port[i].record;
-
-		ports |= (uint16_t)((p->is_pinned && p->past.has_served_promptly) << i);
-	}
+	for (size_t i = 0; i < o->port_count; i++)
+		ports |= (uint16_t)(o->port[i].record.past.has_served_promptly << i);
 	return ports;
 }
 

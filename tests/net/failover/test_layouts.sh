@@ -4,7 +4,7 @@
 # Each case has its own service, and all run at once.
 . tests/net/net.sh
 VIP=198.51.100.1
-declare -A PORT=([exits]=81 [hangs]=82 [standby]=83 [full]=84 [limited]=85 [greeter]=86 [late]=87 [capped]=88 [heavy]=89 [orphaned]=90)
+declare -A PORT=([exits]=81 [hangs]=82 [standby]=83 [full]=84 [limited]=85 [greeter]=86 [late]=87 [capped]=88 [heavy]=89 [orphaned]=90 [replaced]=91)
 lab_up
 lab_region fra
 lab_region nyc
@@ -65,16 +65,19 @@ lab_app 8080 fra-1 socat -u TCP4-LISTEN:8080,fork,reuseaddr OPEN:/dev/null
 backend heavy fra-1 8080 --weight 1000
 backend heavy fra-1 8015 --weight 1
 lab_ctl fra-1 service set orphaned hash=source >/dev/null
-nginx_on fra-1 8090 'return 200 victim;'
+nginx_on fra-1 8090 'listen 8092; return 200 victim;'
 lab_app 8091 fra-1 socat -u TCP4-LISTEN:8091,fork,reuseaddr OPEN:/dev/null
 backend orphaned fra-1 8090
 backend orphaned fra-1 8091 --standby
 backend orphaned nyc-1 8002 --standby
+lab_app 8093 fra-1 socat -u TCP4-LISTEN:8093,fork,reuseaddr OPEN:/dev/null
+backend replaced fra-1 8092
+backend replaced fra-1 8093 --standby
 # No client reaches these standbys, and the firewall of one drops everything.
 lab_in fra-1 nft 'add table inet filter; add chain inet filter input { type filter hook input priority 0; }
 	add rule inet filter input tcp dport 8016 drop'
 for port in 8016 8017; do backend greeter fra-1 $port --standby; done
-soon passing fra-1 25
+soon passing fra-1 27
 
 # Eight clients a second for each port, for three minutes at most. Each prints the port and the last word of the answer.
 lab_app clients c python3 -uc '
@@ -108,6 +111,7 @@ for name in "${!PORT[@]}"; do
 done
 soon victim_has_served orphaned 32 || exit 1 # its siblings have heard by then that it replies
 lab_ctl fra-1 backend rm orphaned "$(lab_addr4 fra-1):8090" >/dev/null
+lab_ctl fra-1 backend rm replaced "$(lab_addr4 fra-1):8092" >/dev/null
 lab_app_kill 8020
 lab_app_kill 8030 STOP
 touch "$LAB_DIR/slow"
@@ -118,6 +122,7 @@ held = [socket.create_connection((sys.argv[1], sys.argv[2])) for _ in range(120)
 for s in held * 60:
     s.send(b"HEAD / HTTP/1.1\r\nHost: app\r\n\r\n")
     time.sleep(0.02)' $VIP "${PORT[full]}"
+ok 'the last server that replies is removed: status reports its mute standby' soon reports replaced
 ok "a region's servers exit: the next region serves" soon spare_serves exits
 ok "a region's servers accept connections and hang: the idle region serves" soon spare_serves hangs
 ok 'a primary hangs: its idle standby serves' soon spare_serves standby
@@ -128,7 +133,9 @@ ok 'a primary replies after its clients have left: its standby serves' soon spar
 ok 'a primary hangs with all its places taken: its standby serves' soon spare_serves capped
 ok 'a server has never replied: its sibling with a thousandth of the weight serves' soon spare_serves heavy
 ok "a primary is removed, and its standby ignores a pinned client: the next one serves" soon spare_serves orphaned
-for name in "${!PORT[@]}"; do ok "status reports the fault of $name" soon reports "$name"; done
+for name in "${!PORT[@]}"; do
+	[ "$name" = replaced ] || ok "status reports the fault of $name" soon reports "$name"
+done
 failing_of() { is "$(lab_ctl fra-1 --json backend list | jq -r --arg s "$1" '.backends[] | select(.service == $s and .cause == "silent") | .spec | split(":")[-1]' | sort | xargs)" "$2"; }
 ok "a sibling's fault also reveals the firewall of an idle standby" soon failing_of greeter '8016 8060'
 logs_trial() { like "$(lab_ctl fra-1 events --count 1000)" '*on trial after a fault: the application*'; }

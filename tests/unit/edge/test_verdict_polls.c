@@ -132,6 +132,7 @@ static void test_a_fault_ends_when_half_of_its_waiting_flows_get_late_replies(vo
 	(void)state;
 	begin(FRESH);
 	port.fault = FAULT_MUTE;
+	port.fault_ms = now_ms;
 	port.proof = (struct verdict_proof){.at_ms = now_ms, .expected = 0.7f, .waiting = 8};
 	verdict_port_observe(&port, &two_replies, now_ms + 4000);
 	assert_int_equal(port.fault, FAULT_MUTE);
