@@ -39,11 +39,11 @@ bool agent_is_unmet(struct agent *a)
 {
 	size_t others = 0;
 
-	for (size_t i = 0; i < a->cfg.seed_count && !a->shell->has_met; i++)
+	for (size_t i = 0; i < a->cfg.seed_count && !a->met_ms; i++)
 		others += !is_own(a, &a->cfg.seed[i]);
 	if (others && has_met(a))
-		a->shell->has_met = true;
-	return others && !a->shell->has_met;
+		a->met_ms = agent_now_ms(a);
+	return others && !a->met_ms;
 }
 
 /* "10.0.0.1:7946, 10.0.0.2:7946 and 3 more": as many as fit. */
@@ -71,7 +71,7 @@ bool agent_silent_seeds(struct agent *a, char text[AGENT_ADDRS_TEXT])
 	struct addrs l = {.buf = text, .cap = AGENT_ADDRS_TEXT};
 
 	text[0] = 0;
-	if (agent_now_ms(a) < a->opened_ms + SEED_WAIT_MS || !agent_is_unmet(a))
+	if (!agent_is_unmet(a) || agent_now_ms(a) < a->opened_ms + SEED_WAIT_MS)
 		return false;
 	for (size_t i = 0; i < a->cfg.seed_count; i++)
 		if (!is_own(a, &a->cfg.seed[i]))

@@ -35,8 +35,7 @@ struct shell_state {
 	char conflict_text[AGENT_TEXT_MAX];
 	uint64_t conflict_ms;
 	uint64_t joined_ms;	/* seed.c: another live member was seen first, 0 = never */
-	bool has_met;		/* contact.c: another node was heard since the start */
-	bool is_alone;		/* the log says that none was */
+	bool is_alone;		/* contact.c: the log says that no other node was heard */
 	size_t strangers;	/* that the log has named */
 	uint64_t saved_refused; /* save.c: the store's counters when it last had all records */
 	uint32_t saved_reopens;

@@ -383,13 +383,14 @@ static void list_while_refused(const struct problem_list *local, struct problem_
 			problem_insert(all, &local->entry[i]);
 }
 
-/* A service's backends may be in a region whose summary is still on its way. */
+/* A service's backends may be in a region whose summary is still on its way. Its filters may arrive after it too. */
 static void omit_unserved(struct problem_list *l)
 {
 	size_t kept = 0;
 
 	for (size_t i = 0; i < l->count; i++)
-		if (l->entry[i].id != PROBLEM_NO_BACKEND)
+		if (l->entry[i].id != PROBLEM_NO_BACKEND &&
+		    l->entry[i].id != PROBLEM_ALL_CLIENTS_DENIED)
 			l->entry[kept++] = l->entry[i];
 	l->count = kept;
 }

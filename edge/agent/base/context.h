@@ -38,6 +38,7 @@ struct agent {
 	struct reports *reports;
 	struct node_id self;
 	uint64_t opened_ms;
+	uint64_t met_ms;    /* when a node with seeds first heard another node; 0 = not yet */
 	uint64_t record_ms; /* when a record of another node was last stored */
 	bool is_writing;    /* a change set is half written, so agent_pump() does nothing */
 	bool is_ready;	    /* the maps were written once */

@@ -48,7 +48,7 @@ bool agent_regions_find(const struct agent *a, const char *name, struct gossip_m
 struct model_backend agent_regions_backend(const struct agent *a, const struct route_backend *b);
 
 /* ---- regions_status.c */
-/* Has this node just started, and may it still lack the summary of another region? */
+/* Has this node just started or met the mesh, and may it still lack the summary of another region? */
 bool agent_regions_are_awaited(const struct agent *a);
 /* is_local: those that only this node can see, else those that its whole region finds. */
 void agent_regions_problems(const struct agent *a, bool is_local, struct problem_list *l);

@@ -8,6 +8,12 @@
 
 #define BEHIND_MS 5000 /* a summary takes a moment */
 
+/* The first tunnel of a new machine may open long after its start. */
+static bool are_summaries_due(const struct agent *a)
+{
+	return agent_now_ms(a) > (a->met_ms ?: a->opened_ms) + BEHIND_MS;
+}
+
 static const struct agent_region *find_region(const struct agent *a, const char *name)
 {
 	for (size_t i = 0; a->regions && i < a->regions->count; i++)
@@ -53,7 +59,7 @@ static void add_region(const struct agent *a, const struct gossip_region *g, str
 			    "backends are "
 			    "not used",
 			    g->name, (unsigned long long)((now - g->since_ms) / 1000));
-	else if (!g->has_value && now > a->opened_ms + BEHIND_MS)
+	else if (!g->has_value && are_summaries_due(a))
 		problem_add(l, PROBLEM_SUMMARY_MISSING, PROBLEM_OF(.item = g->name),
 			    "region %s has sent no summary, so its backends are unknown", g->name);
 	if (g->is_behind && !g->is_dead && now > g->behind_since_ms + BEHIND_MS)
@@ -130,7 +136,7 @@ bool agent_regions_are_awaited(const struct agent *a)
 	size_t count = gossip_core_region_count(a->core);
 	struct gossip_region g;
 
-	if (!a->cfg.has_regions || agent_now_ms(a) > a->opened_ms + BEHIND_MS)
+	if (!a->cfg.has_regions || are_summaries_due(a))
 		return false;
 	for (size_t i = 0; i < count; i++) {
 		gossip_core_region_at(a->core, i, &g);

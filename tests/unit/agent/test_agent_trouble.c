@@ -209,6 +209,28 @@ static void test_events_when_summaries_are_awaited_then_no_backend_is_missed_yet
 	node_stop(n);
 }
 
+static void test_events_when_the_mesh_is_met_late_then_its_records_are_awaited(void **state)
+{
+	struct model_service s = service("web", "198.51.100.1", IPPROTO_TCP, 80, 80);
+	struct node *n = *state;
+
+	n->has_regions = true;
+	node_ready(n);
+	n->agent->cfg.has_seeds = true;
+	for (int second = 0; second < 16; second++)
+		second_passes();
+	n->agent->met_ms = now_ms;
+	s.policy.is_closed = true;
+	add_service(&s, 0, "");
+	agent_compute(n->agent);
+	for (int second = 1; second <= 6; second++) {
+		second_passes();
+		assert_int_equal(problem_events("web (IPv4) has no backend"), second == 6);
+		assert_int_equal(problem_events("web rejects all clients"), second == 6);
+	}
+	node_stop(n);
+}
+
 static void test_events_when_a_problem_changes_or_is_hidden_then_it_does_not_end(void **state)
 {
 	struct problem_entry e = {.id = PROBLEM_BACKEND_FAILING, .item = "a", .text = "first"};
@@ -253,6 +275,9 @@ int main(void)
 			test_trouble_when_of_another_start_then_it_does_not_count, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 			test_events_when_summaries_are_awaited_then_no_backend_is_missed_yet, setup,
+			teardown),
+		cmocka_unit_test_setup_teardown(
+			test_events_when_the_mesh_is_met_late_then_its_records_are_awaited, setup,
 			teardown),
 	};
 
