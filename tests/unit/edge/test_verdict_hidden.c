@@ -102,10 +102,19 @@ static void test_a_stuck_listener_is_a_fault_until_its_queue_shrinks(void **stat
 	assert_int_equal(port.fault, FAULT_NONE);
 }
 
+static void test_a_brief_queue_at_the_working_listener_hides_no_stuck_one(void **state)
+{
+	(void)state;
+	begin(0);
+	for (uint32_t i = 1; i <= 18; i++)
+		serve_and_look((struct model_queues){i % 8 ? 2 : 3, i, i % 8 != 0, 2});
+	assert_int_equal(port.fault, FAULT_STALLED);
+}
+
 static void test_busy_listeners_are_not_stuck(void **state)
 {
 	(void)state;
-	for (int kind = 0; kind < 4; kind++) {
+	for (int kind = 0; kind < 5; kind++) {
 		begin(0);
 		for (uint32_t i = 0; i < 100; i++) {
 			const struct model_queues kinds[] = {
@@ -113,6 +122,7 @@ static void test_busy_listeners_are_not_stuck(void **state)
 				{1u << i % 3, 9, true, 4}, /* they take turns */
 				{1, 9 + i % 8, true, 4},   /* one reads in batches */
 				{1, 2, true, 4},	   /* its queue stays short */
+				{1, 9 + i, i % 2 == 0, 4}, /* the others are often busy too */
 			};
 
 			serve_and_look(kinds[kind]);
@@ -400,6 +410,7 @@ int main(void)
 		cmocka_unit_test(test_a_passing_check_ends_a_silence_but_no_partial_loss),
 		cmocka_unit_test(
 			test_rare_datagrams_do_not_delay_the_fault_of_a_blocked_one_way_port),
+		cmocka_unit_test(test_a_brief_queue_at_the_working_listener_hides_no_stuck_one),
 		cmocka_unit_test(test_busy_listeners_are_not_stuck),
 		cmocka_unit_test(test_clients_that_keep_their_sockets_show_a_mute_application),
 		cmocka_unit_test(test_sessions_that_expect_no_reply_are_no_fault),
