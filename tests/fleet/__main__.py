@@ -12,6 +12,7 @@ import os
 import pathlib
 import resource
 import signal
+import subprocess
 import sys
 import threading
 import time
@@ -95,6 +96,12 @@ def lab_process(cases, preset, pipe):
     send(rounds.run_lab(cases, preset, send))
 
 
+def build_last_release():
+    """The lab that needs the release reports a failure of this build."""
+    script = ". tests/net/release.sh; RELEASE=${RELEASE:-${RELEASES[-1]}}"
+    subprocess.run(["bash", "-c", f"{script}; release_make all"], capture_output=True)
+
+
 class Trial:
     def __init__(self):
         self.kind, seed = setting("KIND", "fleet"), int(setting("SEED", 1))
@@ -136,6 +143,9 @@ class Trial:
     def run(self):
         """Run each lab in a process of its own."""
         labs, running = iter(self.labs), {}
+        # A compiler would stall the other labs.
+        if self.planner and self.width > 1 and not setting("LAB_OLD_OUT"):
+            build_last_release()
         while True:
             for cases in itertools.islice(labs, self.width - len(running)):
                 layout = [f"{n}={cases[0][n]}" for n in choices.of_kind("layout")]
