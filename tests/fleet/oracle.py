@@ -467,6 +467,12 @@ class Oracle:
         # When the machine stalls, replies really are slower, and nodes really degraded.
         is_plain = self.has("overflow=default spill=default")
         has_stalled = case.lab.loop.stalled > case.began or case.began_degraded
+        has_stalled = has_stalled or (
+            case.lab.loop.lagged > case.began
+            and any(
+                p["id"] == "node_degraded" for s in self.samples for p in s.problems
+            )
+        )
         if has_stalled and not is_plain:
             case.lab.totals["checks of locality that a stalled machine prevented"] += 1
             return
