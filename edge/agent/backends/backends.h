@@ -79,8 +79,9 @@ struct own_backend {
 	uint64_t unanswered_ms;	    /* its first request since the last reply; 0 = none */
 	struct own_repliers {	    /* siblings.c: the siblings that have served flows */
 		uint32_t count;
-		uint16_t ports;	      /* a bit for each port on which any has */
-		uint64_t departed_ms; /* when their number last fell */
+		uint32_t sibling_count; /* also of those that have served none */
+		uint16_t ports;		/* a bit for each port on which any has */
+		uint64_t departed_ms;	/* when their number last fell */
 	} repliers;
 	/* backends/history.c; enum model_health_was, MODEL_WAS_SAME = not known yet */
 	struct own_past {

@@ -59,7 +59,7 @@ void agent_siblings_watch_departures(struct own_backend *o)
 	struct own_repliers *r = &o->repliers;
 	const struct route_backend *b;
 	struct route_walk walk;
-	uint32_t count = 0, left = 0;
+	uint32_t count = 0, sibling_count = 0, left = 0;
 
 	for (size_t i = 0; i < o->port_count; i++)
 		if (!o->port[i].record.past.replied_ms)
@@ -70,14 +70,17 @@ void agent_siblings_watch_departures(struct own_backend *o)
 	for (; left && (b = route_walk_next(&walk)); left--) {
 		uint16_t ports = w->health[b - w->view.backend].comparison.prompt_ports;
 
-		if (ports && is_sibling(o, b) && route_node_is_up(&w->view.node[b->node_idx])) {
+		if (is_sibling(o, b) && route_node_is_up(&w->view.node[b->node_idx])) {
 			r->ports |= ports;
-			count++;
+			count += ports != 0;
+			sibling_count++;
 		}
 	}
-	if (count < r->count)
+	/* A sibling also loses its ports when its edged restarts, or when an older node writes its region's summary. */
+	if (count < r->count && sibling_count < r->sibling_count)
 		r->departed_ms = agent_now_ms(o->agent);
 	r->count = count;
+	r->sibling_count = sibling_count;
 }
 
 static void hear_departed(struct own_backend *o)
