@@ -206,24 +206,26 @@ static void on_move(uv_timer_t *t)
 	agent_peers_write(t->data);
 }
 
-/* Arms the timer for the next new key that is to count. */
-static void arm(struct agent *a)
+/* Arms the timer for the next new key. Its time may have come during the decision, which began at begun_ms. */
+static void arm(struct agent *a, uint64_t begun_ms)
 {
 	struct agent_peers *f = a->link->peers;
 	uint64_t first = 0, now = agent_now_ms(a);
 
 	for (const struct peer_holder *h = f->holders; h; h = h->hh.next)
-		if (h->move_ms > now && (!first || h->move_ms < first))
+		if (h->move_ms > begun_ms && (!first || h->move_ms < first))
 			first = h->move_ms;
 	if (!first)
 		return;
 	if (!f->move_timer.data)
 		agent_timer_open(a, &f->move_timer);
-	uv_timer_start(&f->move_timer, on_move, first - now, 0);
+	uv_timer_start(&f->move_timer, on_move, first > now ? first - now : 0, 0);
 }
 
 void agent_peers_write(struct agent *a)
 {
+	uint64_t begun_ms = agent_now_ms(a);
+
 	if (!a->cfg.manage_wireguard || !a->world || a->is_closing)
 		return;
 	agent_relay_choose(a);
@@ -234,7 +236,7 @@ void agent_peers_write(struct agent *a)
 	agent_peer_conflicts_log(a);
 	if (a->link->is_fwd_up)
 		send_changes(a);
-	arm(a);
+	arm(a, begun_ms);
 }
 
 void agent_set_guests(struct agent *a, const struct agent_guest *guest, size_t count)

@@ -43,11 +43,12 @@ struct node {
 };
 static struct node *current; /* whose loop gossip_loop_* are */
 static uint64_t now_ms;
+static uint64_t reading_ms; /* each reading of the clock takes this long */
 
 uint64_t gossip_loop_now_ms(const struct gossip_loop *l)
 {
 	(void)l;
-	return now_ms;
+	return now_ms += reading_ms;
 }
 
 void gossip_loop_pump(struct gossip_loop *l)

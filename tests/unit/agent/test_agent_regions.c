@@ -4,6 +4,7 @@
 #define FAKE_STATE_DIR
 #define FAKE_REGIONS
 #include "edge/agent/flows/flows.h"
+#include "edge/agent/link/peers.h"
 #include "edge/agent/segment/segment.h"
 #include "tests/unit/agent/far_region.h"
 
@@ -267,6 +268,34 @@ static void test_peer_when_its_node_has_a_new_key_then_it_moves_after_a_while(vo
 	now_ms += 3000;
 	agent_peers_write(current->agent);
 	assert_int_equal(peer_asked("10.90.110.1")->wg_pub[0], 9);
+	node_stop(*state);
+}
+
+static void test_peer_when_its_move_falls_due_during_a_decision_then_it_is_not_lost(void **state)
+{
+	struct far f = far_region(1);
+
+	node_ready(*state);
+	current->agent->cfg.manage_wireguard = true;
+	add_dns();
+	tell("nyc", &f, 1);
+	assert_int_equal(used(), 1);
+	for (uint8_t early_ms = 1; early_ms <= 10; early_ms++) {
+		uv_timer_t *timer = &current->agent->link->peers->move_timer;
+
+		f.key = 10 + early_ms;
+		tell("nyc", &f, 1 + early_ms);
+		assert_int_equal(used(), 1);
+		uv_timer_stop(timer); /* it fires early */
+		now_ms += 3000 - early_ms;
+		reading_ms = 1;
+		agent_peers_write(current->agent);
+		reading_ms = 0;
+		now_ms += early_ms;
+		if (uv_is_active((uv_handle_t *)timer))
+			agent_peers_write(current->agent);
+		assert_int_equal(peer_asked("10.90.110.1")->wg_pub[0], f.key);
+	}
 	node_stop(*state);
 }
 
@@ -563,6 +592,7 @@ int main(void)
 		CASE(test_summary_when_two_name_a_node_then_members_and_lower_names_are_believed),
 		CASE(test_summary_when_wireguard_is_managed_then_its_nodes_become_peers),
 		CASE(test_peer_when_its_node_has_a_new_key_then_it_moves_after_a_while),
+		CASE(test_peer_when_its_move_falls_due_during_a_decision_then_it_is_not_lost),
 		CASE(test_summary_when_a_number_is_taken_then_left_out_and_named),
 		CASE(test_summary_when_it_ended_the_process_then_held_until_it_is_let_out),
 		CASE(test_open_when_summaries_are_on_disk_then_routes_before_anyone_is_heard),
