@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -20,7 +21,8 @@
 
 #define CONF "/etc/edge/edge.conf"
 #define CONF_BYTES (1u << 20)
-#define HEARD_S 6 /* until others answer by a key: WireGuard tries again after 5 */
+#define HEARD_S 6     /* until others answer by a key: WireGuard tries again after 5 */
+#define REPEAT_MS 300 /* before the switch, the new key is announced again */
 
 struct rekey {
 	const struct ectl_line *line;
@@ -145,7 +147,8 @@ static int find_witness(struct rekey *r, struct err *e)
 	return CTL_REFUSED;
 }
 
-/* Until the moment to switch. An edged that was started anew meanwhile says the old key again. */
+/* Announces the key, and returns at the moment to switch. An edged that has restarted meanwhile announces the old key again, so the
+ * announcement is repeated. If the switch is late, the other nodes drop this node's packets, so no request comes just before it. */
 static int tell_all(struct rekey *r, struct err *e)
 {
 	int rc;
@@ -156,8 +159,13 @@ static int tell_all(struct rekey *r, struct err *e)
 		r->is_told = false;
 	if (rc)
 		return rc;
-	usleep((useconds_t)r->switch_ms * 1000);
-	return tell(r, r->pub, false, e);
+	(void)setpriority(PRIO_PROCESS, 0, PRIO_MIN); /* only matters on a busy machine */
+	if (r->switch_ms > REPEAT_MS)
+		usleep((useconds_t)(r->switch_ms - REPEAT_MS) * 1000);
+	rc = tell(r, r->pub, false, e);
+	if (!rc)
+		usleep((useconds_t)r->switch_ms * 1000);
+	return rc;
 }
 
 /* ---- the device */
