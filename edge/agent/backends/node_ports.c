@@ -137,13 +137,22 @@ static struct model_check any_answer(void)
 	return spec;
 }
 
+static void confirm(const struct node_ports *all, struct node_port_tie *t)
+{
+	t->is_confirmed = true;
+	t->proxy_run = all->proxy.is_up ? all->proxy_run : 0;
+	t->lost_ms = 0;
+}
+
 static void on_identity(const struct check_result *r, void *arg)
 {
 	struct node_port_tie *t = arg;
 	struct check_look look;
 
 	check_see(t->identity, &look);
-	t->is_confirmed = r->state == MODEL_HEALTH_PASSING;
+	t->is_confirmed = false;
+	if (r->state == MODEL_HEALTH_PASSING) /* the port may close before the next tick */
+		confirm(t->own->agent->backends->node_ports, t);
 	t->is_denied = !t->is_confirmed && !look.is_timeout;
 }
 
@@ -226,8 +235,7 @@ static void follow_port(struct node_ports *all, struct node_port_tie *t, uint64_
 	else if (!t->identity)
 		ask_identity(t);
 	if (t->is_confirmed) {
-		t->proxy_run = all->proxy.is_up ? all->proxy_run : 0;
-		t->lost_ms = 0;
+		confirm(all, t);
 	} else if (t->line.fd < 0) {
 		/* A port that its kube-proxy has just closed is tried again at once. */
 		if (!t->line.closed_ms || now_ms >= t->line.closed_ms + RETRY_MS ||
