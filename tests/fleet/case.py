@@ -16,7 +16,7 @@ from clients import Holder
 from faults import FAULTS, PORT
 from mesh import EDGE, HOME, ROUTER, WAIT_S, Failure, sleep_until, wait_until
 from mesh_faults import MESH_FAULTS
-from observer import concerns
+from observer import concerns, show_degraded_node
 from oracle import summary
 from service import Service, bracketed
 from steps import nft
@@ -100,11 +100,8 @@ class Case:
         flows = self.streams[0].between(began)
         self.served = collections.Counter(result.server for result in flows)
         # edged counts the same delays as the clients, and then stays degraded a while.
-        self.began_degraded = self.lab.loop.lagged and any(
-            problem["id"] == "node_degraded"
-            for sample in self.lab.observer.since(began)
-            for problem in sample.problems
-        )
+        samples = self.lab.observer.since(began)
+        self.began_degraded = self.lab.loop.lagged and show_degraded_node(samples)
         self._survey()
 
     def _leave_distant_flows(self):

@@ -20,6 +20,10 @@ def concerns(problem, name):
     return name in (problem.get("services") or ()) or name in problem["text"]
 
 
+def show_degraded_node(samples):
+    return any(p["id"] == "node_degraded" for s in samples for p in s.problems)
+
+
 def describe(samples, is_wanted, began=None):
     """Return a line for each kind of wanted problem, with the nodes that showed it."""
     nodes, texts = collections.defaultdict(set), {}

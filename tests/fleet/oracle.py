@@ -11,7 +11,7 @@ import os
 
 from clients import POLL_S, TIMEOUT_S
 from mesh import EDGE, HOME
-from observer import describe
+from observer import describe, show_degraded_node
 
 PROMISE_S = 10
 RESET_AFTER_S = 10  # the default of that policy
@@ -468,10 +468,7 @@ class Oracle:
         is_plain = self.has("overflow=default spill=default")
         has_stalled = case.lab.loop.stalled > case.began or case.began_degraded
         has_stalled = has_stalled or (
-            case.lab.loop.lagged > case.began
-            and any(
-                p["id"] == "node_degraded" for s in self.samples for p in s.problems
-            )
+            case.lab.loop.lagged > case.began and show_degraded_node(self.samples)
         )
         if has_stalled and not is_plain:
             case.lab.totals["checks of locality that a stalled machine prevented"] += 1
