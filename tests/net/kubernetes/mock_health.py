@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 """mock_health.py PORT [once]: one of kube-proxy's health ports, for the Service web.
 
-It prints "read" when a client has read an answer and closed its connection. With `once`, it then exits."""
+It prints "read" when a client has read an answer and closed its connection.
+With `once`, it then exits.
+"""
 
 import http.server
 import json
