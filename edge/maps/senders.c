@@ -18,7 +18,7 @@ static void add_lan(struct dp_lans *all, const struct ip_prefix *p)
 	memcpy(all->lan[all->count++].mask, mask.b, sizeof(mask.b));
 }
 
-static int write_lans(int fd)
+int senders_write_lans(const struct dp_fds *fds)
 {
 	static const char any[][SUBNETS_PATTERN_MAX] = {"*"};
 	struct dp_lans all = {0};
@@ -28,7 +28,7 @@ static int write_lans(int fd)
 
 	_Static_assert(SUBNETS_MAX <= DP_LANS_MAX, "all fit");
 	if (!err)
-		err = bpf_map_lookup_elem(fd, &(uint32_t){0}, &ctl);
+		err = bpf_map_lookup_elem(fds->ctl, &(uint32_t){0}, &ctl);
 	if (err)
 		return err;
 	for (size_t i = 0; i < own.count; i++)
@@ -36,7 +36,7 @@ static int write_lans(int fd)
 	if (!memcmp(&ctl.lans, &all, sizeof(all)))
 		return 0;
 	ctl.lans = all; /* no other thread writes dp_ctl */
-	return bpf_map_update_elem(fd, &(uint32_t){0}, &ctl, BPF_ANY);
+	return bpf_map_update_elem(fds->ctl, &(uint32_t){0}, &ctl, BPF_ANY);
 }
 
 static int put(const struct dp_fds *fds, struct sender *s)
@@ -88,7 +88,7 @@ static size_t remove_others(int fd, const struct sender *want, size_t count)
 
 int senders_write(const struct dp_fds *fds, struct sender *want, size_t count)
 {
-	int err = count ? write_lans(fds->ctl) : 0;
+	int err = 0;
 
 	for (size_t i = 0; i < count && !err; i++)
 		err = put(fds, &want[i]);

@@ -18,6 +18,9 @@ struct sender {
 	bool was_exhausted;		 /* since the previous write */
 };
 
+/* Writes this machine's subnets, to which senders keep their ordinary path. Reading them waits for the kernel's lock on all
+ * network configuration. Returns 0 or a negative errno. */
+int senders_write_lans(const struct dp_fds *fds);
 /* Makes the maps hold these senders, and sets their was_exhausted. Returns the number of entries, or a negative errno. */
 int senders_write(const struct dp_fds *fds, struct sender *want, size_t count);
 /* Is the guard of outbound.slice attached to the cgroup in this folder, or above it? ret_since_ms: see struct dp_guard. */

@@ -497,7 +497,7 @@ static void test_write_when_backend_is_gone_then_only_a_kept_sender_is_dropped(v
 
 	declare(b, c, 0, false);
 	for (uint8_t is_kept = 0; is_kept < 2; is_kept++) {
-		struct dp_fds fds = {.sender = bf_map(b, "dp_sender"), .ctl = bf_map(b, "dp_ctl")};
+		struct dp_fds fds = {.sender = bf_map(b, "dp_sender")};
 		struct sender s = {.key.is_guest = 1,
 				   .value = {.edge_idx = BF_NODE_V4,
 					     .slot = (uint16_t)c->slot,
@@ -505,8 +505,6 @@ static void test_write_when_backend_is_gone_then_only_a_kept_sender_is_dropped(v
 
 		bf_addr(c->guest, s.key.addr);
 		assert_int_equal(senders_write(&fds, &s, 1), 1);
-		/* Forget the subnets of the machine that runs the test. */
-		put(b, "dp_ctl", 0, &(struct dp_ctl){.flags = DP_CTL_OUTBOUND});
 		assert_int_equal(senders_write(&fds, NULL, 0), is_kept);
 		run(b, BF_BR_IN, sent(c, c->guest, OWN_PORT),
 		    is_kept ? DP_R_OUTBOUND_NO_EDGE : DP_R_PASS_NOT_OURS);

@@ -190,6 +190,7 @@ static void on_watch(uv_poll_t *p, int status, int events)
 		(void)uv_poll_start(p, UV_READABLE, on_watch);
 	a->backends->ways.is_look_due |= is_changed || status < 0;
 	a->backends->ways.bridges.is_stale |= status < 0;
+	agent_invalidate(a, AGENT_LANS, AGENT_LAZY);
 	agent_ways_look(a);
 }
 

@@ -86,6 +86,7 @@ enum agent_result {
 	AGENT_PEERS = 1 << 8,	 /* the decision on WireGuard peers */
 	AGENT_ROUTE_PROBLEMS = 1 << 9,	 /* the problems of services and backends */
 	AGENT_FILTER_PROBLEMS = 1 << 10, /* the services that admit no client */
+	AGENT_LANS = 1 << 11,		 /* this machine's subnets in dp_ctl */
 };
 /* When the next computation runs. All but AGENT_LAZY invalidate AGENT_ROUTES too. */
 enum agent_when {

@@ -310,6 +310,7 @@ void agent_maps_take(struct agent *a, struct mapw *mapw, const struct dp_fds *fd
 	poison_all_new(a->poison);
 	a->maps->mapw = mapw;
 	a->maps->fds = *fds;
+	agent_invalidate(a, AGENT_LANS, AGENT_LAZY);
 	agent_resending_open(a);
 	agent_health_maps(a, mapw, &a->maps->fds);
 }
@@ -322,6 +323,7 @@ void agent_maps_tick(struct agent *a)
 	agent_room_sample(a);
 	agent_room_publish(a);
 	agent_flow_dir_tick(a);
+	agent_invalidate(a, AGENT_LANS, AGENT_LAZY);
 	if (!agent_is_invalid(a, AGENT_WORLD))
 		agent_outbound_write(a);
 	mapw_beat(a->maps->mapw, uv_hrtime() / 1000000000);

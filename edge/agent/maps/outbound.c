@@ -138,6 +138,18 @@ static int store_units(const char *dir, const struct senders *all)
 	return err;
 }
 
+static int write_senders(struct agent *a, struct senders *all)
+{
+	if (all->count && agent_is_invalid(a, AGENT_LANS)) {
+		int err = senders_write_lans(&a->maps->fds);
+
+		if (err)
+			return err;
+		agent_validate(a, AGENT_LANS);
+	}
+	return senders_write(&a->maps->fds, all->at, all->count);
+}
+
 void agent_outbound_write(struct agent *a)
 {
 	struct maps_state *m = a->maps;
@@ -150,7 +162,7 @@ void agent_outbound_write(struct agent *a)
 	TAILQ_FOREACH(o, &a->backends->own, link)
 	for (int is_v6 = 0; is_v6 < 2 && o->model.is_outbound; is_v6++)
 		add_backend(&all, o, is_v6);
-	rc = all.is_short ? -ENOMEM : senders_write(&m->fds, all.at, all.count);
+	rc = all.is_short ? -ENOMEM : write_senders(a, &all);
 	mapw_set_flag(m->mapw, DP_CTL_OUTBOUND, rc != 0);
 	m->senders_err = rc < 0 ? rc : 0;
 	m->has_no_senders = !all.count && rc >= 0;

@@ -363,6 +363,15 @@ void mapw_set_flag(struct mapw *m, uint32_t flag, bool is_on)
 	maps->flags = is_on ? maps->flags | flag : maps->flags & ~flag;
 }
 
+static unsigned lans_written;
+
+int senders_write_lans(const struct dp_fds *fds)
+{
+	(void)fds;
+	lans_written++;
+	return 0;
+}
+
 int senders_write(const struct dp_fds *fds, struct sender *want, size_t count)
 {
 	(void)fds;

@@ -664,6 +664,25 @@ static void test_bypass_when_its_peer_leaves_then_the_maps_forget_it(void **stat
 	node_stop(*state);
 }
 
+static void test_lans_when_only_routes_change_then_they_are_not_read_again(void **state)
+{
+	struct model_service s = service("mail", "198.51.100.1", IPPROTO_TCP, 25, 25);
+	struct model_backend b = backend("mail", "10.80.0.1", 25);
+
+	node_ready(*state);
+	add_service(&s, 0, "");
+	add_backend(&b, 0, "");
+	TAILQ_FIRST(&current->agent->backends->own)->model.is_outbound = true;
+	current->agent->maps->has_no_senders = false;
+	lans_written = 0;
+	agent_outbound_write(current->agent);
+	agent_outbound_write(current->agent);
+	assert_int_equal(lans_written, 1);
+	agent_maps_tick(current->agent);
+	assert_int_equal(lans_written, 2);
+	node_stop(*state);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 int main(void)
 {
@@ -689,6 +708,7 @@ int main(void)
 		CASE(test_view_when_only_the_record_names_a_forwarder_then_it_has_none),
 		CASE(test_peers_when_a_guest_has_no_record_yet_then_it_stays_until_removed),
 		CASE(test_relays_when_regions_differ_in_size_then_each_is_tried_at_once),
+		CASE(test_lans_when_only_routes_change_then_they_are_not_read_again),
 		CASE(test_compute_when_100_services_then_within_the_budget),
 	};
 
