@@ -194,6 +194,9 @@ class Case:
             self.victims = dict.fromkeys(filter(self.fault.hits, backends), self.fault)
             return
         backends = [b for b in backends if b.role != "standby"]
+        if self.has("origin=home near!=0 dial=default"):
+            # Another region is the busiest only while a node at home is degraded.
+            backends.sort(key=lambda b: b.node.region != HOME)
         region = [b for b in backends if b.node.region == backends[0].node.region]
         count = dict(one=1, most=2, region=len(region))[self.values["scope"]]
         self.victims = dict.fromkeys(region[:count], self.fault)
@@ -205,16 +208,22 @@ class Case:
         self.choose_victims()
         self.held = collections.Counter(holder.server for holder in self.holders)
         self.calm_until = self.began = time.monotonic()
+        self.outage = [self.began, math.inf]
         if self.fault.outage_s and not (
             self.fault.spares and self.has(self.fault.spares)
         ):
-            self.service.outages.append([self.began, self.began + self.fault.outage_s])
+            self.service.outages.append(self.outage)
         for backend in self.service.present():
             fault = self.fault if self.fault.hits_all else self.victims.get(backend)
             if fault and (fault.hops or fault.name == "check-fails"):
                 backend.failing.begin()
             if fault and (fault.ends or fault.ends_with and self.has(fault.ends_with)):
                 backend.ending.begin()
+
+    def note_struck(self):
+        """All deadlines count from the fault's last step."""
+        self.began = time.monotonic()
+        self.outage[1] = self.began + self.fault.outage_s
 
     def disturb(self):
         for backend, fault in self.victims.items():
@@ -233,7 +242,7 @@ class Case:
             space = self.fault.noise_reaches
             counter = nft(space, "prerouting", COUNT_NOISE, table="noise{port}")
             self.damage.enter_context(counter(victim))
-        self.began = time.monotonic()
+        self.note_struck()
         if self.fault.script:
             self.fault.script([self.service], self.began + self.mesh.preset.fault_s)
         if all(fault.closes for fault in self.victims.values()) and self.victims:

@@ -223,7 +223,7 @@ path_fault(
     paths.backends_drained(),
     CUT,
     needs=f"regions=3|4 {DRAINABLE} {LOCAL}",
-    outage_s=paths.DRAINED_S + BYPASS_S,
+    outage_s=BYPASS_S,
     is_change=True,
 )
 

@@ -159,7 +159,7 @@ class Lab:
         for step in fault.steps:
             damage.enter_context(step(backend))
         for case in cases:
-            case.began = time.monotonic()
+            case.note_struck()
         if fault.script:
             until = time.monotonic() + self.mesh.preset.fault_s
             fault.script([case.service for case in cases], until)
