@@ -548,13 +548,16 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 	bool has_refused = verdict_shortfall_has_refusals(p);
 	/* A socket behind a NAT rule seems absent until its first answer, but it refuses nobody. */
 	bool may_be_hidden = p->past.visibility == VERDICT_UNTESTED && !has_refused;
+	/* The kernel reports an unreachable pod too rarely for its refusals to eject it in time. */
+	bool is_unreachable = p->past.unreachable_ms > p->share.since_ms &&
+			      (p->share.is_witnessed || !p->past.replied_ms);
 	bool has_accepted_none = p->round.sign[DP_SIGN_OPENED] && !p->round.sign[DP_SIGN_ACCEPTED];
 	enum fault earlier = p->silence.findings ? p->silence.found : FAULT_NONE;
 
 	if (p->trial_ms && (p->proof.at_ms || (p->l4_proto == IPPROTO_UDP && !udp_requests(p, x))))
 		return p->fault;
 	if ((is_absent(p, x) && !may_be_hidden) || (!is_single(p) && has_refused))
-		return FAULT_NONE;
+		return is_unreachable ? FAULT_SILENT : FAULT_NONE;
 	if (is_filtering(p, x) && !p->share.is_witnessed && p->past.replied_ms)
 		return FAULT_NONE;
 	if (has_own_counters(p, x) && !udp_requests(p, x))

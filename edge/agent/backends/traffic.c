@@ -128,8 +128,14 @@ void agent_traffic_signal(const struct dp_signal *s, void *arg)
 	struct ip_addr client;
 
 	if (!p || DP_TOKEN_USE(o->model.token) != s->use_count ||
-	    p->record.port != ntohs(s->port_be) || o->health.state == MODEL_HEALTH_FAILING)
+	    p->record.port != ntohs(s->port_be))
 		return;
+	if (o->health.state == MODEL_HEALTH_FAILING) {
+		/* The refusal is still counted, and would otherwise make the port look closed. */
+		if (s->kind == DP_SIGNAL_HOST)
+			(void)verdict_note_unreachable(&p->record, agent_now_ms(a));
+		return;
+	}
 	memcpy(client.b, s->client, sizeof(client.b));
 	if (o->is_counting)
 		(void)observe(o, agent_now_ms(a)); /* earlier answers must not clear the fault */

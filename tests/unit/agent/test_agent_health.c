@@ -18,14 +18,20 @@ static struct own_backend *own(uint16_t port)
 	return o;
 }
 
-static void signal_now(uint16_t port)
+static void signal_as(uint16_t port, enum dp_signal_kind kind)
 {
 	struct dp_signal s = {.slot = DP_TOKEN_SLOT(own(port)->model.token),
 			      .use_count = DP_TOKEN_USE(own(port)->model.token),
+			      .kind = kind,
 			      .l4_proto = IPPROTO_TCP,
 			      .port_be = htons(port)};
 
 	agent_traffic_signal(&s, current->agent);
+}
+
+static void signal_now(uint16_t port)
+{
+	signal_as(port, DP_SIGNAL_RESET);
 }
 
 static bool was_health_urgent;
@@ -169,6 +175,23 @@ static void test_signal_when_share_is_reached_then_the_rest_stays(void **state)
 	assert_int_equal(own(8003)->health.state, FAILING);
 	signal_now(8004); /* whatever the share: the last one stays */
 	assert_int_equal(own(8004)->health.state, PASSING);
+	node_stop(*state);
+}
+
+static void test_signal_when_an_ejected_host_stays_unreachable_then_it_is_not_closed(void **state)
+{
+	struct own_backend *o;
+
+	begin(*state, 2, MODEL_CHECK_NONE);
+	o = own(8001);
+	signal_as(8001, DP_SIGNAL_HOST);
+	assert_int_equal(o->health.state, FAILING);
+	assert_int_equal(o->health.fault, FAULT_SILENT);
+	now_ms += 3000; /* the kernel gives up on further packets */
+	signal_as(8001, DP_SIGNAL_HOST);
+	o->port->record.past.refused_ms = now_ms;
+	agent_health_update(o, uv_hrtime());
+	assert_int_equal(o->health.fault, FAULT_SILENT);
 	node_stop(*state);
 }
 
@@ -509,6 +532,7 @@ int main(void)
 		CASE(test_watch_when_the_check_fails_as_well_then_still_gone),
 		CASE(test_tick_when_backends_are_idle_then_only_a_faulty_one_stays_awake),
 		CASE(test_signal_when_share_is_reached_then_the_rest_stays),
+		CASE(test_signal_when_an_ejected_host_stays_unreachable_then_it_is_not_closed),
 		CASE(test_signal_when_backend_is_drained_then_one_usable_sibling_suffices),
 		CASE(test_slow_start_when_backend_returns_then_its_share_rises_in_steps),
 		CASE(test_fault_when_edged_restarts_then_out_until_a_trial_with_a_small_share),

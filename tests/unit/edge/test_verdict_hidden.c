@@ -320,6 +320,24 @@ static void test_one_unreachable_host_convicts_a_nat_rule_at_any_moment(void **s
 	}
 }
 
+static void test_a_new_port_that_cannot_be_reached_is_silent_if_a_sibling_serves(void **state)
+{
+	const struct scene silent = {.traits = UDP | FRESH | NO_PROBES, .exam = {ABSENT}};
+
+	(void)state;
+	for (int is_unreachable = 0; is_unreachable < 2; is_unreachable++) {
+		begin(silent.traits);
+		run(&silent, 5000, true);
+		add_busy_sibling();
+		port.past.refused_ms = now_ms;
+		if (is_unreachable)
+			verdict_note_unreachable(&port, now_ms);
+		verdict_port_exam_begin(&port, now_ms);
+		assert_int_equal(verdict_examine(&port, &silent.exam, now_ms).fault,
+				 is_unreachable ? FAULT_SILENT : FAULT_NONE);
+	}
+}
+
 static void
 test_junk_that_an_idle_container_receives_from_a_pinned_stranger_is_no_fault(void **state)
 {
@@ -400,6 +418,8 @@ int main(void)
 		cmocka_unit_test(test_a_containers_replies_between_examinations_name_the_hop),
 		cmocka_unit_test(test_a_connection_that_was_briefly_quiet_counts_as_one_flow),
 		cmocka_unit_test(test_one_unreachable_host_convicts_a_nat_rule_at_any_moment),
+		cmocka_unit_test(
+			test_a_new_port_that_cannot_be_reached_is_silent_if_a_sibling_serves),
 		cmocka_unit_test(test_a_pod_that_the_host_cannot_reach_is_not_closed),
 		cmocka_unit_test(test_an_application_that_crashes_again_without_serving_stays_out),
 		cmocka_unit_test(
