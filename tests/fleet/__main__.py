@@ -21,7 +21,7 @@ import choices
 import plan
 import rounds
 from known import OF_LAST_RELEASE, OF_THIS_RELEASE
-from mesh import OUT, tries_last_release
+from mesh import OUT, hurry, tries_last_release
 from presets import PRESETS
 
 ALL_PAIRS = sys.maxsize
@@ -84,6 +84,7 @@ def lab_process(cases, preset, pipe):
     os.setsid()
     with contextlib.suppress(OSError):
         pathlib.Path("/proc/self/autogroup").write_text("-12")
+        hurry()
     sys.setswitchinterval(
         0.0005
     )  # The clients yield the interpreter at each system call.

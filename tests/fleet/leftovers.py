@@ -8,7 +8,7 @@ import contextlib
 import socket
 import subprocess
 
-from mesh import HOME, OUT, WAIT_S, Failure, wait_until
+from mesh import HOME, OUT, WAIT_S, Failure, unhurried, wait_until
 from service import bracketed
 from faults import APP
 
@@ -66,7 +66,9 @@ def _outbound_flow(backend, protocol, client):
     command = [*backend.mesh.enter(backend.node.name), "sh", "-ec", JOIN_CGROUP]
     command += [backend.words["cgroup"], "socat", f"-T{WAIT_S}", "-t0", "-", target]
     pipe = subprocess.PIPE
-    with subprocess.Popen(command, stdin=pipe, stdout=pipe, bufsize=0) as process:
+    with subprocess.Popen(
+        unhurried(command), stdin=pipe, stdout=pipe, bufsize=0
+    ) as process:
         # The second request establishes a UDP flow.
         for _ in range(2):
             process.stdin.write(b"ask\n")

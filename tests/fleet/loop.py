@@ -6,7 +6,6 @@ A ready socket goes before its deadline, so a pause of this thread loses no repl
 """
 
 import collections
-import contextlib
 import ctypes
 import heapq
 import itertools
@@ -22,17 +21,6 @@ STALL_S = 1
 CLONE_NEWNET = 0x40000000
 READ, WRITE = select.EPOLLIN, select.EPOLLOUT
 _libc = ctypes.CDLL(None, use_errno=True)
-
-
-def hurry():
-    """Let this thread go before the commands that it starts.
-
-    All threads need that, because the clients wait while any of them runs Python code.
-    """
-    with contextlib.suppress(OSError):
-        policy = os.SCHED_OTHER | os.SCHED_RESET_ON_FORK
-        os.sched_setscheduler(0, policy, os.sched_param(0))
-        os.setpriority(os.PRIO_PROCESS, 0, -20)
 
 
 def pause(seconds):
@@ -64,7 +52,6 @@ class Loop(threading.Thread):
         return socket.socket(family, kind | socket.SOCK_NONBLOCK)
 
     def run(self):
-        hurry()
         while self.is_running:
             now = time.monotonic()
             for fd, _ in self._epoll.poll(0, len(self._waits) + 1):

@@ -33,9 +33,25 @@ class Failure(Exception):
     """A step of the trial could not be done."""
 
 
+def hurry():
+    """Let all later threads go before the commands that they start.
+
+    The clients wait while any thread runs Python code.
+    """
+    os.setpriority(os.PRIO_PROCESS, 0, -20)
+
+
+def unhurried(words):
+    """Return a command that gives up the priority of hurry() once it has started.
+
+    Debian 12's Python stops all threads until a child has called exec().
+    """
+    return ["nice", f"--adjustment={-os.getpriority(os.PRIO_PROCESS, 0)}", *words]
+
+
 def run(*command):
     words = [str(word) for word in command]
-    done = subprocess.run(words, capture_output=True, text=True)
+    done = subprocess.run(unhurried(words), capture_output=True, text=True)
     if done.returncode:
         raise Failure(f"{' '.join(words)}: {done.stdout}{done.stderr}")
     return done.stdout
@@ -98,7 +114,7 @@ class Mesh:
             EDGEFWD_FROM="lab/fast/" if self.preset.has_fast_clock else "",
         )
         self._shell = subprocess.Popen(
-            ["tests/fleet/lab.sh"],
+            unhurried(["tests/fleet/lab.sh"]),
             env=os.environ | settings,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
@@ -251,5 +267,5 @@ class Mesh:
             self.lab(f"save_counters {node.name}")
         logs = [path.relative_to(self.dir) for path in self.dir.glob("*/*.log")]
         logs += [path.name for path in self.dir.glob("app-*.log")]
-        subprocess.run(["tar", "-C", self.dir, "-czf", archive, *logs])
+        subprocess.run(unhurried(["tar", "-C", self.dir, "-czf", archive, *logs]))
         return archive

@@ -6,7 +6,6 @@ import re
 import threading
 import time
 
-from loop import hurry
 from mesh import WAIT_S, Failure, sleep_until, wait_until
 
 PERIOD_S = 1.5
@@ -71,7 +70,6 @@ class Observer:
             raise Failure(f"{' '.join(behind())} never showed {what}")
 
     def _watch(self, node):
-        hurry()
         while self.is_running:
             now = time.monotonic()
             try:

@@ -14,7 +14,7 @@ import plan
 from case import Case
 from clients import Receipts
 from faults import FAULTS, FLOOD
-from loop import Loop, hurry
+from loop import Loop
 from mesh import EDGE, WORKER, Failure, Mesh, wait_until
 from observer import Observer, describe
 from readings import Readings
@@ -91,9 +91,7 @@ class Lab:
         self.loop.spawn(self.receipts.read())
         self.loop.start()
         self.observer, self.readings = Observer(mesh), Readings(mesh)
-        self.pool = concurrent.futures.ThreadPoolExecutor(
-            CASES_AT_ONCE, initializer=hurry
-        )
+        self.pool = concurrent.futures.ThreadPoolExecutor(CASES_AT_ONCE)
         self.loses_replies = any(
             values["fault"] in FAULTS
             and "way_back" in FAULTS[values["fault"]].hops

@@ -13,7 +13,8 @@ import subprocess
 import time
 
 from clients import Stream
-from mesh import EDGE, HOME, OUT, REGIONS, WAIT_S, Failure, run, wait_until
+from mesh import EDGE, HOME, OUT, REGIONS, WAIT_S, Failure
+from mesh import run, unhurried, wait_until
 from pods import Pod
 
 # The names that the commands of faults use, for IPv4 and for IPv6. Each service has a
@@ -171,7 +172,9 @@ class Backend:
         """Start a program, and wait for its first line."""
         words = [*self.mesh.enter(self.fill(space)), *map(self.fill, command)]
         pipe = subprocess.PIPE
-        process = subprocess.Popen(words, stdin=pipe, stdout=pipe, bufsize=0, **files)
+        process = subprocess.Popen(
+            unhurried(words), stdin=pipe, stdout=pipe, bufsize=0, **files
+        )
         self.service.callback(end, process)
         output = select.poll()
         output.register(process.stdout, select.POLLIN)
