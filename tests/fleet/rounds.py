@@ -13,6 +13,7 @@ import oracle
 import plan
 from case import Case
 from clients import Receipts
+from cpu import Cpu
 from faults import FAULTS, FLOOD
 from loop import Loop
 from mesh import EDGE, WORKER, Failure, Mesh, wait_until
@@ -86,6 +87,7 @@ class Lab:
         self.mesh, self.report = mesh, report
         self.totals = collections.Counter()
         self.has_failed = False
+        self.cpu = Cpu()
         self.services = []  # those that are declared
         self.loop, self.receipts = Loop(mesh), Receipts()
         self.loop.spawn(self.receipts.read())
@@ -103,7 +105,8 @@ class Lab:
         self.loop.is_running = self.observer.is_running = False
 
     def _has_room(self):
-        return time.monotonic() > self.loop.lagged + 1 and self.observer.is_prompt()
+        is_prompt = time.monotonic() > self.loop.lagged + 1
+        return is_prompt and self.observer.is_prompt() and self.cpu.has_spare_time()
 
     def each(self, function, items, stagger_s=0):
         futures = []
