@@ -367,6 +367,7 @@ static void count_turned_away(struct verdict_port *p, const struct verdict_traff
 static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
 {
 	const int16_t *tally = t->tally;
+	float yielded = verdict_yielded_share(p, now_ms);
 	struct verdict_flows f = {
 		.counts = {.asked = tally[DP_TALLY_ASKED],
 			   .served = (uint16_t)tally[DP_TALLY_SERVED],
@@ -375,8 +376,8 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 			   .import_asked = (uint16_t)tally[DP_TALLY_IMPORT_ASKED],
 			   .import_served = (uint16_t)tally[DP_TALLY_IMPORT_SERVED]},
 		.is_usual = is_usual_request(p, t),
-		.is_yielding = verdict_wants_candidate(p, now_ms) && !p->share.is_loss && !p->fault,
-		.yielded = verdict_yielded_share(p, now_ms),
+		.is_yielding = yielded && !p->share.is_loss && !p->fault,
+		.yielded = yielded,
 		.clients = t->clients};
 
 	p->past.greets |= t->sign[DP_SIGN_GREETED] && !tally[DP_TALLY_LATE];

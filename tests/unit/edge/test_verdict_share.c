@@ -170,6 +170,20 @@ static void test_the_only_backend_is_reported_and_stays_in_use(void **state)
 	}
 }
 
+static void test_the_only_backend_is_not_taken_to_have_yielded_flows(void **state)
+{
+	const struct scene s = {REAL(6, 1)};
+
+	(void)state;
+	for (long seed = 0; seed < 40; seed++) {
+		world_begin("N", false, seed);
+		(void)world_run(4, s.real, none);
+		world_set_loss(0.8);
+		if (!world_run(9, s.real, none).faults)
+			fail_msg("seed %ld: no fault", seed);
+	}
+}
+
 static void test_replies_to_earlier_long_polls_end_no_fault(void **state)
 {
 	const struct scene s = {REAL(20, 3), {CLIENTS(10, 3), .bytes = BYTES, .delay_ms = 15000}};
@@ -508,6 +522,7 @@ int main(void)
 		cmocka_unit_test(test_a_moderate_loss_at_all_backends_is_reported),
 		cmocka_unit_test(test_a_pinned_client_that_moves_to_a_hung_backend_returns),
 		cmocka_unit_test(test_the_only_backend_is_reported_and_stays_in_use),
+		cmocka_unit_test(test_the_only_backend_is_not_taken_to_have_yielded_flows),
 		cmocka_unit_test(test_replies_to_earlier_long_polls_end_no_fault),
 		cmocka_unit_test(test_replies_to_earlier_long_polls_hide_no_partial_loss),
 		cmocka_unit_test(test_the_heir_of_a_vanished_backend_has_a_fault_only_if_it_hangs),
