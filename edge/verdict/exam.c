@@ -504,6 +504,12 @@ static bool has_own_counters(const struct verdict_port *p, const struct verdict_
 	return p->l4_proto == IPPROTO_UDP && x->is_guest && x->socket == VERDICT_SOCKET_FOUND;
 }
 
+/* One datagram can arrive just after an examination has read the counters, so a later examination overrules that one. */
+static bool has_got_all(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	return has_own_counters(p, x) && !x->filtered && x->udp_received >= udp_requests(p, x);
+}
+
 /* Only an examination with new UDP flows shows where they stop, so an earlier one of this shortfall can stand in. */
 static enum fault udp_stop(const struct verdict_port *p, const struct verdict_exam *x)
 {
@@ -572,7 +578,8 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 		return partial_cause(p, x);
 	if (x->is_selective)
 		return blocks_usual_clients(p, x) ? FAULT_BLOCKED : FAULT_NONE;
-	if (p->l4_proto == IPPROTO_UDP && earlier)
+	if (p->l4_proto == IPPROTO_UDP && earlier &&
+	    !(earlier == FAULT_BLOCKED && has_got_all(p, x)))
 		return earlier;
 	if (p->l4_proto == IPPROTO_UDP)
 		return x->is_guest && has_got_nothing(x) ? FAULT_BLOCKED : unreplied(p, x);

@@ -320,6 +320,24 @@ static void test_one_unreachable_host_convicts_a_nat_rule_at_any_moment(void **s
 	}
 }
 
+static void test_a_container_that_gets_a_later_request_is_not_blocked(void **state)
+{
+	const struct scene silent = {.traits = UDP | NO_PROBES | STRANGER,
+				     .exam = {FOUND, .is_guest = true, .udp_received = 3}};
+	const struct verdict_exam replying = {FOUND, .is_guest = true, .udp_received = 1,
+					      .udp_sent = 1};
+
+	(void)state;
+	begin(UDP);
+	run(&silent, 5000, true);
+	add_busy_sibling();
+	port.silence.findings = 1;
+	port.silence.found = FAULT_BLOCKED;
+	verdict_port_exam_begin(&port, now_ms);
+	port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_REQUEST] = 1;
+	assert_int_equal(verdict_examine(&port, &replying, now_ms).fault, FAULT_REPLY_LOST);
+}
+
 static void test_a_new_port_that_cannot_be_reached_is_silent_if_a_sibling_serves(void **state)
 {
 	const struct scene silent = {.traits = UDP | FRESH | NO_PROBES, .exam = {ABSENT}};
@@ -418,6 +436,7 @@ int main(void)
 		cmocka_unit_test(test_a_containers_replies_between_examinations_name_the_hop),
 		cmocka_unit_test(test_a_connection_that_was_briefly_quiet_counts_as_one_flow),
 		cmocka_unit_test(test_one_unreachable_host_convicts_a_nat_rule_at_any_moment),
+		cmocka_unit_test(test_a_container_that_gets_a_later_request_is_not_blocked),
 		cmocka_unit_test(
 			test_a_new_port_that_cannot_be_reached_is_silent_if_a_sibling_serves),
 		cmocka_unit_test(test_a_pod_that_the_host_cannot_reach_is_not_closed),
