@@ -344,7 +344,7 @@ $(OUT)/tests/%: ALL_LDFLAGS += $(TEST_LD)
 CMOCKA := -lcmocka -Wl,--wrap=_cmocka_run_group_tests
 $(OUT)/tests/unit/%: $(OUT)/tests/unit/%.o $(TEST_LIB) $(GOSSIP_LIB) $(OUT)/libedge.a
 	$(LINK) $(CMOCKA) $(TEST_LIBS)
-$(OUT)/tests/unit/agent/test_agent_health: TEST_LIBS = -Wl,--wrap=signals_pulse,--wrap=agent_put,--wrap=agent_host_read,--wrap=verdict_examine
+$(OUT)/tests/unit/agent/test_agent_health: TEST_LIBS = -Wl,--wrap=signals_pulse,--wrap=agent_put,--wrap=agent_host_read,--wrap=verdict_examine,--wrap=check_see
 $(OUT)/tests/unit/agent/test_agent_endpoints: TEST_LIBS = -Wl,--wrap=udp_source_towards
 $(OUT)/tests/unit/agent/test_agent_traffic: TEST_LIBS = -Wl,--wrap=stats_reasons,--wrap=stats_backend,--wrap=stats_svc
 $(OUT)/tests/unit/agent/test_agent_poison: TEST_LIBS = -Wl,--wrap=route_compute_from

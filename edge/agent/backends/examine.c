@@ -409,7 +409,7 @@ static uint64_t count_filtered(const struct own_port *p, const struct listener *
 	return (uint64_t)MAX(filtered, 0);
 }
 
-static bool is_check_unacknowledged(const struct own_backend *o, const struct own_port *p)
+bool agent_is_check_unacknowledged(const struct own_backend *o, const struct own_port *p)
 {
 	struct check_look look;
 
@@ -430,7 +430,7 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	bool has_lost_clients;
 
 	facts.route = reply_route(o, p);
-	facts.is_check_unacknowledged = is_check_unacknowledged(o, p);
+	facts.is_check_unacknowledged = agent_is_check_unacknowledged(o, p);
 	facts.has_arrived = x->has_arrived || l.has_half_open;
 	facts.is_selective = has_passed(p) && x->sent > 1 && !has_reopened(p);
 	if (tests_guest_firewall(o, p) && l.udp_corrupt > before->udp_corrupt) {

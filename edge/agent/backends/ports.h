@@ -109,6 +109,8 @@ void agent_exam_check_failed(struct own_backend *o);
 void agent_exam_idle(struct own_backend *o, struct own_port *p, uint64_t now_ms);
 /* The kernel has reported an unreachable host for a request to this port. */
 void agent_exam_unreachable(struct own_backend *o, struct own_port *p);
+/* Has the failing check of this port connected, but got no acknowledgment of its request? */
+bool agent_is_check_unacknowledged(const struct own_backend *o, const struct own_port *p);
 void agent_exam_refusal(struct own_backend *o, struct own_port *p, const struct ip_addr *client);
 
 #endif

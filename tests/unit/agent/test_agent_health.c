@@ -34,6 +34,14 @@ static void signal_now(uint16_t port)
 	signal_as(port, DP_SIGNAL_RESET);
 }
 
+static bool is_request_unacknowledged;
+__typeof__(check_see) real_see __asm__("__real_check_see"), changed_see __asm__("__wrap_check_see");
+void changed_see(const struct check *c, struct check_look *ret_look)
+{
+	real_see(c, ret_look);
+	ret_look->is_unacknowledged |= is_request_unacknowledged;
+}
+
 static bool was_health_urgent;
 __typeof__(agent_put) real_put __asm__("__real_agent_put"), noted_put __asm__("__wrap_agent_put");
 int noted_put(struct agent *a, uint8_t kind, const char *key, const uint8_t *value, int len,
@@ -270,6 +278,26 @@ static void test_signal_when_the_check_agrees_then_the_check_has_it(void **state
 	until(8001, FAILING, MODEL_CAUSE_CHECK);
 	assert_string_equal(own(8001)->health.why, "connection refused");
 	close(two);
+	node_stop(*state);
+}
+
+static void test_check_when_its_request_does_not_arrive_then_no_application_is_blamed(void **state)
+{
+	int fd = listening(8001);
+	struct own_backend *o;
+
+	begin(*state, 1, MODEL_CHECK_TCP);
+	o = own(8001);
+	o->checked.state = MODEL_HEALTH_FAILING;
+	o->port->record.past.visibility = VERDICT_VISIBLE;
+	agent_health_update(o, uv_hrtime());
+	assert_int_equal(o->health.fault, FAULT_CHECK);
+	is_request_unacknowledged = true;
+	agent_health_update(o, uv_hrtime());
+	is_request_unacknowledged = false;
+	assert_int_equal(o->health.state, FAILING);
+	assert_int_equal(o->health.fault, FAULT_NONE);
+	close(fd);
 	node_stop(*state);
 }
 
@@ -532,6 +560,7 @@ int main(void)
 		CASE(test_watch_when_the_check_fails_as_well_then_still_gone),
 		CASE(test_tick_when_backends_are_idle_then_only_a_faulty_one_stays_awake),
 		CASE(test_signal_when_share_is_reached_then_the_rest_stays),
+		CASE(test_check_when_its_request_does_not_arrive_then_no_application_is_blamed),
 		CASE(test_signal_when_an_ejected_host_stays_unreachable_then_it_is_not_closed),
 		CASE(test_signal_when_backend_is_drained_then_one_usable_sibling_suffices),
 		CASE(test_slow_start_when_backend_returns_then_its_share_rises_in_steps),
