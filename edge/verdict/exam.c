@@ -449,6 +449,12 @@ static bool repeats_syn_acks(const struct verdict_port *p)
 	return 3 * (float)p->past.repeats >= p->share.asked - p->share.served;
 }
 
+/* The shortfall may also cover flows that were served before the requests stopped arriving. */
+static bool has_stopped_acknowledging(const struct verdict_port *p)
+{
+	return verdict_port_unacknowledged_ms(p) > ACKED_MS;
+}
+
 static bool has_probe_vanished(const struct verdict_port *p, const struct verdict_exam *x)
 {
 	const uint32_t *sign = p->round.sign;
@@ -478,7 +484,8 @@ static enum fault partial_cause(const struct verdict_port *p, const struct verdi
 	if (p->l4_proto == IPPROTO_TCP && x->queued &&
 	    (x->drops || !sign[DP_SIGN_OPENED] || has_accepted_most))
 		return FAULT_PARTIAL;
-	if (p->l4_proto == IPPROTO_TCP && (has_lost_probe || repeats_syn_acks(p)))
+	if (p->l4_proto == IPPROTO_TCP &&
+	    (has_lost_probe || repeats_syn_acks(p) || has_stopped_acknowledging(p)))
 		return FAULT_BLOCKED;
 	/* If a known client's probe passes while other SYNs do not, the firewall has an allow list. */
 	if (p->l4_proto == IPPROTO_TCP)
@@ -568,8 +575,8 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 		return FAULT_NONE;
 	if (has_own_counters(p, x) && !udp_requests(p, x))
 		return p->share.served ? FAULT_NONE : udp_stop(p, x) ?: earlier;
-	/* Whatever stops all SYNs also stops the acknowledgments of the last replies. */
-	if (explain_shortfall(p, p->past.lost_reply_ms) &&
+	/* Whatever stops all SYNs or requests also stops the acknowledgments of the last replies. */
+	if (explain_shortfall(p, p->past.lost_reply_ms) && !has_stopped_acknowledging(p) &&
 	    !(has_accepted_none && has_probe_vanished(p, x)))
 		return FAULT_UNDELIVERED;
 	if (explain_shortfall(p, p->past.lost_request_ms))

@@ -20,6 +20,8 @@
 #define DIALOGUE_ANSWERS 32u /* more than the handshake of a one-way flow has */
 #define CROWD_CLIENTS 64u    /* a port with so many new clients is public: anybody is a witness */
 #define VOTES_MAX 16	     /* so that the sizes of recent requests decide */
+#define DELAYED_ACK_MS 250u  /* Linux acknowledges data within 200 ms */
+#define REPEAT_MAX_MS 30000u /* a client that has not repeated its request by then has left */
 #define HURRY_REQUESTS 5u
 #define EXACT_REQUESTS 4 /* in one observation, on a kernel with 100 ticks a second */
 #define SESSION_SAMPLES 32
@@ -277,16 +279,26 @@ static int count_quiet_flows(struct verdict_port *p, int change, uint64_t now_ms
 	return change;
 }
 
+uint64_t verdict_port_unacknowledged_ms(const struct verdict_port *p)
+{
+	bool is_waiting = p->l4_proto == IPPROTO_TCP && p->past.requested_ms > p->past.acked_ms;
+
+	return is_waiting ? p->past.requested_ms - p->past.unacked_ms : 0;
+}
+
 static void note_failures(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
 {
 	int failed = t->tally[DP_TALLY_FAILED];
+	/* A firewall that passes only SYNs lets connections take places, but none of them can fail or end. */
+	bool is_ignored = verdict_port_unacknowledged_ms(p) >= DELAYED_ACK_MS &&
+			  now_ms < p->past.requested_ms + REPEAT_MAX_MS;
 
 	if (t->tally[DP_TALLY_SERVED] || failed < 0 ||
 	    t->sign[DP_SIGN_CLOSED] > failed + t->tally[DP_TALLY_MISSED])
 		p->past.failures = 0;
 	else
 		p->past.failures += (uint32_t)failed;
-	if (p->past.failures && (t->has_turned_away || t->was_full))
+	if ((p->past.failures || is_ignored) && (t->has_turned_away || t->was_full))
 		p->past.stuck_ms = now_ms;
 	if (t->was_full)
 		p->past.full_ms = now_ms;
@@ -407,6 +419,8 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 	if (t->sign[DP_SIGN_OPENED] || t->sign[DP_SIGN_REQUEST] ||
 	    (t->has_turned_away && p->past.replied_ms))
 		note_requests(p, t, now_ms);
+	if (t->sign[DP_SIGN_REQUEST] && p->past.requested_ms <= p->past.acked_ms)
+		p->past.unacked_ms = now_ms;
 	if (t->sign[DP_SIGN_REQUEST])
 		p->past.requested_ms = now_ms;
 	if (t->sign[DP_SIGN_REFUSED])

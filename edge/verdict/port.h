@@ -68,7 +68,8 @@ struct verdict_port {
 
 	struct verdict_past {
 		uint64_t answered_ms;
-		uint64_t acked_ms; /* its kernel has responded to a segment other than a SYN */
+		uint64_t acked_ms;   /* its kernel has responded to a segment other than a SYN */
+		uint64_t unacked_ms; /* the first request after that */
 		uint64_t requested_ms, refused_ms, abandoned_ms, full_ms;
 		uint64_t unreachable_ms; /* the kernel has found no way for a request */
 		uint64_t forwarded_ms;	 /* of the latest finding with is_forwarded */
@@ -199,6 +200,8 @@ bool verdict_port_is_witnessed(const struct verdict_port *p, uint64_t now_ms);
 bool verdict_port_is_serving(const struct verdict_port *p, uint64_t now_ms);
 /* Do several clients repeat their usual requests in UDP flows that always got replies? */
 bool verdict_port_ignores_sessions(const struct verdict_port *p);
+/* For how long TCP requests have kept coming since the kernel last responded. */
+uint64_t verdict_port_unacknowledged_ms(const struct verdict_port *p);
 /* Adds what a sibling in doubt needs to know about this port to *c. */
 void verdict_port_describe(const struct verdict_port *p, size_t port_idx, uint64_t now_ms,
 			   struct model_comparison *c);

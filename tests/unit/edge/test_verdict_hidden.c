@@ -338,6 +338,42 @@ static void test_a_container_that_gets_a_later_request_is_not_blocked(void **sta
 	assert_int_equal(verdict_examine(&port, &replying, now_ms).fault, FAULT_REPLY_LOST);
 }
 
+static void test_unacknowledged_connections_that_hold_all_places_are_blocked(void **state)
+{
+	const struct scene stuck = {.traits = ONE_FLOW | ANSWERS_PROBES, .exam = {ARRIVES}};
+	const struct verdict_traffic refusal = {.has_turned_away = true, .was_full = true};
+
+	(void)state;
+	begin(0);
+	add_busy_sibling();
+	for (unsigned ms = 0; ms < 8000 && !port.fault; ms += STEP_MS) {
+		verdict_port_observe(&port, &refusal, now_ms);
+		step(&stuck, true);
+	}
+	assert_int_equal(port.fault, FAULT_BLOCKED);
+	/* Its clients have left, so the backend may only be full. */
+	for (unsigned ms = 0; ms < 90000; ms += STEP_MS) {
+		verdict_port_observe(&port, &refusal, now_ms);
+		step(&stuck, false);
+	}
+	assert_int_equal(port.fault, FAULT_NONE);
+}
+
+static void test_a_kernel_that_has_stopped_acknowledging_explains_a_partial_loss(void **state)
+{
+	const struct verdict_exam passed = {ARRIVES};
+
+	(void)state;
+	for (int has_lost_replies = 0; has_lost_replies < 2; has_lost_replies++) {
+		begin_shortfall(0);
+		port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
+		port.past.lost_reply_ms[1] = has_lost_replies ? now_ms : 0;
+		port.past.unacked_ms = now_ms + 1;
+		port.past.requested_ms = now_ms += 2000;
+		assert_int_equal(verdict_examine(&port, &passed, now_ms).fault, FAULT_BLOCKED);
+	}
+}
+
 static void test_a_new_port_that_cannot_be_reached_is_silent_if_a_sibling_serves(void **state)
 {
 	const struct scene silent = {.traits = UDP | FRESH | NO_PROBES, .exam = {ABSENT}};
@@ -436,6 +472,9 @@ int main(void)
 		cmocka_unit_test(test_a_containers_replies_between_examinations_name_the_hop),
 		cmocka_unit_test(test_a_connection_that_was_briefly_quiet_counts_as_one_flow),
 		cmocka_unit_test(test_one_unreachable_host_convicts_a_nat_rule_at_any_moment),
+		cmocka_unit_test(test_unacknowledged_connections_that_hold_all_places_are_blocked),
+		cmocka_unit_test(
+			test_a_kernel_that_has_stopped_acknowledging_explains_a_partial_loss),
 		cmocka_unit_test(test_a_container_that_gets_a_later_request_is_not_blocked),
 		cmocka_unit_test(
 			test_a_new_port_that_cannot_be_reached_is_silent_if_a_sibling_serves),
