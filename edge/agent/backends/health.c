@@ -72,8 +72,7 @@ static struct verdict_facts facts_of(struct own_backend *o, struct model_health 
 		r->sibling = (struct verdict_sibling){0};
 		f.is_check_examined |= o->port[i].is_checked && r->silence.findings;
 		/* Replies to older flows end a suspicion, although the check's request has not arrived. */
-		f.is_check_examined |= r->past.visibility == VERDICT_VISIBLE &&
-				       agent_is_check_unacknowledged(o, &o->port[i]);
+		f.is_check_examined |= agent_is_check_unacknowledged(o, &o->port[i]);
 		is_doubted |= verdict_port_is_doubted(r, now_ms);
 		is_pending |= r->share.is_pending;
 		/* A measured fault says more than one that rests on clients. */

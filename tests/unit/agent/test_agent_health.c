@@ -289,7 +289,6 @@ static void test_check_when_its_request_does_not_arrive_then_no_application_is_b
 	begin(*state, 1, MODEL_CHECK_TCP);
 	o = own(8001);
 	o->checked.state = MODEL_HEALTH_FAILING;
-	o->port->record.past.visibility = VERDICT_VISIBLE;
 	agent_health_update(o, uv_hrtime());
 	assert_int_equal(o->health.fault, FAULT_CHECK);
 	is_request_unacknowledged = true;
