@@ -45,6 +45,9 @@ static const struct fault_info table[FAULTS] = {
 	ROW(UNDELIVERED, SILENT, WAY_BACK, "clients connect, but do not get the replies from",
 	    "Look for a wrong MTU, or a rule against large packets, between {node} and the "
 	    "clients."),
+	ROW(NARROW_TUNNEL, SILENT, TUNNEL, "a tunnel loses large requests before they reach",
+	    "Look for a wrong MTU between {node} and the edges. `edgectl mesh status` shows each "
+	    "tunnel."),
 };
 
 const struct fault_info *fault_info(unsigned fault)

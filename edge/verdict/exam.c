@@ -569,6 +569,8 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 
 	if (p->trial_ms && (p->proof.at_ms || (p->l4_proto == IPPROTO_UDP && !udp_requests(p, x))))
 		return p->fault;
+	if (p->share.may_be_lull && x->narrowed_ms > p->share.since_ms)
+		return FAULT_NARROW_TUNNEL;
 	if ((is_absent(p, x) && !may_be_hidden) || (!is_single(p) && has_refused))
 		return is_unreachable ? FAULT_SILENT : FAULT_NONE;
 	if (is_filtering(p, x) && !p->share.is_witnessed && p->past.replied_ms)

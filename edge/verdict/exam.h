@@ -29,7 +29,8 @@ struct verdict_exam {
 	bool is_selective; /* a later probe has succeeded, but not the first, which has a known client's address */
 	bool admits_no_client; /* and the probes of all known clients have failed */
 
-	bool is_busy;			/* the estimate of its load shows a queue */
+	uint64_t narrowed_ms; /* when the path MTU of one of this node's tunnels last fell */
+	bool is_busy;	      /* the estimate of its load shows a queue */
 	uint32_t queued_before, queued; /* in the socket */
 	uint64_t drops;			/* by the socket, during the examination */
 	/* Likewise, in the socket's whole network namespace. */

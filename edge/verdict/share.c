@@ -259,7 +259,8 @@ static bool are_witnesses_short(const struct window *w, float expected)
 static struct verdict_share describe(const struct window *w, float expected, uint64_t now_ms)
 {
 	const struct verdict_counts *c = &w->counts;
-	uint64_t lasting_ms = may_be_lull(w) ? LULL_MS : LASTING_MS;
+	bool is_like_lull = may_be_lull(w);
+	uint64_t lasting_ms = is_like_lull ? LULL_MS : LASTING_MS;
 	unsigned spans_min = may_have_polls(w) ? POLL_RUN_SPANS : 2;
 	struct verdict_share s = {
 		.asked = c->asked,
@@ -270,6 +271,7 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 			      (!c->served || is_still_short(w, expected)) &&
 			      w->last_short_ms - w->first_ms >= lasting_ms &&
 			      now_ms - w->last_short_ms <= VERDICT_PAUSE_MS,
+		.may_be_lull = is_like_lull,
 		.is_slow = 2 * c->late > c->served,
 		.keeps_pace = c->missed && c->served + c->missed >= BELOW * served_before(w),
 		.may_have_polls = may_have_polls(w),

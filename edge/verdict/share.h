@@ -30,7 +30,8 @@ struct verdict_share {
 	bool is_slow;	     /* most served flows had to wait */
 	bool is_witnessed;   /* the usual clients have sent their usual requests */
 	bool has_more_flows; /* far more are opened than before */
-	bool may_have_junk;  /* added flows explain much of the shortfall */
+	bool may_be_lull; /* no more flows go unserved than before, so the others may not arrive */
+	bool may_have_junk; /* added flows explain much of the shortfall */
 	bool keeps_pace; /* it replies about as often as before, but some clients have left by then */
 	bool has_one_client;
 	bool has_brief_past; /* too few flows were served to show whether it has long polls */

@@ -442,6 +442,7 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	facts.admits_no_client = has_passed(p) && !has_reopened(p) && !x->is_ack_sent &&
 				 x->client_count && x->sent > x->client_count &&
 				 x->answers + x->client_count <= x->sent;
+	facts.narrowed_ms = o->agent->view->narrowed_ms;
 	facts.is_busy = o->load && verdict_load_is_busy(&o->load->estimate);
 	facts.queued_before = before->queued;
 	facts.queued = l.queued;

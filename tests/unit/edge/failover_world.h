@@ -57,6 +57,7 @@ static struct world {
 	struct route_view view;
 	struct route_plan *plan;
 	uint64_t now_ms;
+	uint64_t narrowed_ms; /* when the workers found a narrow tunnel */
 	bool has_sessions;    /* the victims' old flows send requests */
 	bool has_narrow_path; /* only long polls reach the victims */
 	bool has_chatter;     /* old flows get replies, whatever new ones get */
@@ -193,8 +194,9 @@ static void send_replies(struct app *a)
 
 static void examine(struct app *a)
 {
-	static const struct verdict_exam passed = {.socket = VERDICT_SOCKET_FOUND,
-						   .has_arrived = true};
+	const struct verdict_exam passed = {.socket = VERDICT_SOCKET_FOUND,
+					    .has_arrived = true,
+					    .narrowed_ms = world.narrowed_ms};
 
 	if (a->exam_end_ms == world.now_ms)
 		verdict_port_exam_end(&a->port, verdict_examine(&a->port, &passed, world.now_ms),

@@ -416,6 +416,24 @@ static void test_a_partial_loss_that_looks_like_a_lull_is_found_within_10_s(void
 	}
 }
 
+static void test_a_tunnel_that_has_become_narrow_explains_only_missing_requests(void **state)
+{
+	const struct scene s = {REAL(20, 8), {CLIENTS(10, 8), .bytes = BYTES, .delay_ms = 15000}};
+
+	(void)state;
+	for (int is_hung = 0; is_hung < 2; is_hung++) {
+		world_begin("N", false, 1);
+		(void)world_run(10, s.real, s.other);
+		world.has_narrow_path = !is_hung;
+		world_set_loss(is_hung);
+		(void)world_run(2, s.real, s.other);
+		world.narrowed_ms = world.now_ms;
+		(void)world_run(10, s.real, s.other);
+		assert_int_equal(world.app->verdict.fault,
+				 is_hung ? FAULT_MUTE : FAULT_NARROW_TUNNEL);
+	}
+}
+
 /* Four clients hold the places of a mute backend for 2.5 s each, and its siblings get the other flows. */
 static void test_the_bursts_that_a_limit_admits_are_no_lull(void **state)
 {
@@ -539,6 +557,8 @@ int main(void)
 		cmocka_unit_test(test_a_loss_of_80_percent_is_mostly_found_within_15_rare_flows),
 		cmocka_unit_test(test_a_run_of_junk_at_the_heir_sends_no_clients_back),
 		cmocka_unit_test(test_a_partial_loss_that_looks_like_a_lull_is_found_within_10_s),
+		cmocka_unit_test(
+			test_a_tunnel_that_has_become_narrow_explains_only_missing_requests),
 		cmocka_unit_test(test_the_bursts_that_a_limit_admits_are_no_lull),
 		cmocka_unit_test(test_junk_does_not_prolong_the_trial_of_a_mute_backend),
 		cmocka_unit_test(test_a_mute_backend_yields_no_rare_flow_that_the_proof_needs),
