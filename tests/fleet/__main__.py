@@ -83,8 +83,8 @@ def lab_process(cases, preset, pipe):
     ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
     os.setsid()
     with contextlib.suppress(OSError):
-        pathlib.Path("/proc/self/autogroup").write_text("-12")
         hurry()
+        pathlib.Path("/proc/self/autogroup").write_text("-12")
     sys.setswitchinterval(
         0.0005
     )  # The clients yield the interpreter at each system call.
