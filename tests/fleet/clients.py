@@ -18,6 +18,8 @@ TIMEOUT_S = 2.5
 STALL_S = 5
 POLL_S = 15  # as in fleetapp.c
 CATCH_UP_S = 0.2  # A longer pause of the clients causes no burst.
+UNASSURED_S = 0.5  # On the fast clock, a UDP flow with one request lasts 0.6 s.
+ESTABLISH_TRIES = 4
 SMALL_BYTES = 32
 TCP_REPAIR = 19
 _serials = itertools.count()
@@ -25,7 +27,9 @@ _serials = itertools.count()
 # A new flow. `server` is the name in the reply, or None with an `error`.
 Result = collections.namedtuple("Result", "sent server error region")
 # What happened to an established flow between two moments.
-Mishap = collections.namedtuple("Mishap", "since until server protocol what opened")
+Mishap = collections.namedtuple(
+    "Mishap", "since until server protocol what opened client"
+)
 
 
 class Receipts:
@@ -205,13 +209,27 @@ class Holder:
         self.has_ended = True
 
     def _note(self, since, what):
-        facts = self.server, self.protocol, what, self.opened
+        _, _, source, _ = self.address
+        facts = self.server, self.protocol, what, self.opened, source
         self.mishaps.append(Mishap(since, time.monotonic(), *facts))
 
-    def _hold(self, flow):
+    def _establish(self, flow):
+        """A UDP flow is established by two requests to one backend, close together.
+
+        If that backend fails in between, the second request begins a new flow.
+        """
         yield from flow.connect()
-        yield from flow.ask("ask")
-        self.server = yield from flow.ask("hold")
+        for _ in range(ESTABLISH_TRIES):
+            began = time.monotonic()
+            first = yield from flow.ask("ask")
+            server = yield from flow.ask("hold")
+            is_prompt = time.monotonic() < began + UNASSURED_S
+            if flow.is_tcp or (server == first and is_prompt):
+                break
+        return server
+
+    def _hold(self, flow):
+        self.server = yield from self._establish(flow)
         while self.is_running:
             while self.is_running and time.monotonic() < self.asked + self.silence_s:
                 yield pause(min(1, self.silence_s))

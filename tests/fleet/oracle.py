@@ -427,7 +427,13 @@ class Oracle:
             if not any(cause.overlap(*period) for cause in causes):
                 at_s = mishap.until - self.case.began
                 flow = f"a {mishap.protocol} flow of {mishap.server}"
-                yield f"{flow} {mishap.what} at {at_s:.1f} s"
+                opened_s, heard_s = (
+                    moment - self.case.began for moment in (mishap.opened, mishap.since)
+                )
+                yield (
+                    f"{flow} {mishap.what} at {at_s:.1f} s; {mishap.client} opened it"
+                    f" at {opened_s:.1f} s, and last used it at {heard_s:.1f} s"
+                )
 
     def few_moves(self):
         """A region with a node of the last release cannot refine its lookup tables."""
