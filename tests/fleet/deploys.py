@@ -117,6 +117,8 @@ class Operator:
         new = [kind for kind in kinds if not self.done[kind.__name__]]
         kind = self.random.choice(new or kinds)
         backend = self.random.choice(candidates[kind])
+        event = time.monotonic(), f"{kind.__name__} {backend.name}"
+        self.service.events.append(event)
         kind(backend)
         self.unsettled.add(backend)
         self.done[kind.__name__] += 1

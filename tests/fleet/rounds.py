@@ -24,6 +24,7 @@ from readings import Readings
 CASES_AT_ONCE = 80
 STAGGER_S = 0.3
 STORY_S = 30
+EVENTS_SHOWN = 100
 LONG_SILENCE_S = 18  # 15 minutes on the fast clock, which outlasts a table's history
 
 # `errors` and `known` are lists of lines. `values` is None for a check of the lab.
@@ -58,6 +59,8 @@ def evidence(case):
     counts = " ".join(f"{len(oracle.lost(each))}/{len(each)}" for each in seconds)
     wall = time.gmtime(time.time() - time.monotonic() + case.began)
     yield f"fault at {time.strftime('%T', wall)}; lost per 2 s, from -2 s: {counts}"
+    if events := [f"{at - case.began:.1f} s: {e}" for at, e in case.service.events]:
+        yield ", ".join(events[-EVENTS_SHOWN:])
     yield f"the clients' longest pause: {case.lab.loop.longest_pause_s:.2f} s"
     yield f"dropped by devices: {' '.join(case.mesh.device_drops()) or 'nothing'}"
     for backend in list(case.service.backends.values())[:8]:

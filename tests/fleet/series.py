@@ -2,7 +2,9 @@
 """One brief fault of a node after another. Most of them may cost no flow at all."""
 
 import collections
+import contextlib
 import itertools
+import math
 import time
 
 from mesh import EDGE, HOME, WORKER, Failure
@@ -18,6 +20,7 @@ BASELINE_S = 120
 SLACK = 10, 8192, 10, 10
 
 DATABASE = "$LAB_DIR/{node}/state/edge.db"
+SHUT_DOWN = "shut_down {node}"
 BOOT = "start_edgefwd {node} && start_edged {node}"
 REPAIR = "repair_disk {node}"
 
@@ -27,7 +30,8 @@ def while_edged_is_dead(command):
 
 
 # `harm` is what the node's backends suffer: "" (nothing), "drain", "pause" or "end".
-Event = collections.namedtuple("Event", "harm command")
+# The outage is counted from the end of `command`, and `repair` follows it.
+Event = collections.namedtuple("Event", "harm command repair", defaults=["true"])
 EVENTS = {
     "edged-killed": Event("", while_edged_is_dead("true")),
     "edgefwd-killed": Event("", "lab_kill {node} edgefwd KILL && start_edgefwd {node}"),
@@ -49,17 +53,18 @@ EVENTS = {
         " && lab_ctl {node} node undrain {node}",
     ),
     "backends-killed": Event("end", None),
-    "site-toggled": Event("pause", "toggle_site && sleep 1"),
+    "site-toggled": Event("pause", "toggle_site", "sleep 1"),
     "tunnel-cut": Event(
         "pause",
-        "lab_cut_tunnel {node} fra-1 && sleep 2 && lab_repair_tunnel {node} fra-1",
+        "lab_cut_tunnel {node} fra-1",
+        "sleep 2 && lab_repair_tunnel {node} fra-1",
     ),
-    "cut-off": Event("end", "unplug {node} && sleep 3 && plug {node}"),
-    "rebooted": Event("end", f"shut_down {{node}} && {BOOT}"),
+    "cut-off": Event("end", "unplug {node}", "sleep 3 && plug {node}"),
+    "rebooted": Event("end", SHUT_DOWN, BOOT),
     "rebooted-disk-full": Event(
-        "end", f"shut_down {{node}} && disk_break {{node}} full && {BOOT} && {REPAIR}"
+        "end", SHUT_DOWN, f"disk_break {{node}} full && {BOOT} && {REPAIR}"
     ),
-    "rebooted-blank": Event("end", f"shut_down {{node}} && rm {DATABASE}* && {BOOT}"),
+    "rebooted-blank": Event("end", SHUT_DOWN, f"rm {DATABASE}* && {BOOT}"),
 }
 
 
@@ -108,34 +113,55 @@ def is_quick(service, node):
     return others and not is_way_in and service.has(f"{simple} udp_suspect=default")
 
 
+@contextlib.contextmanager
+def outage(services, harm):
+    """On a busy machine, a command can take long before it has any effect."""
+    period = [time.monotonic(), math.inf]
+    for service in services if harm in ("pause", "end") else ():
+        service.outages.append(period)
+    yield
+    is_real = services[0].mesh.timers == "real"
+    period[1] = time.monotonic() + OUTAGE_S * (1 if is_real else LONG_TIMERS)
+
+
+def restart_backends(services, victims):
+    victims = [b for b in victims if b.can_restart]
+    with outage(services, "end"):
+        for backend in victims:
+            end(backend.process)
+    time.sleep(1)
+    for backend in victims:
+        backend.start()
+
+
+def run_commands(services, event, node):
+    mesh = services[0].mesh
+    with outage(services, event.harm):
+        mesh.lab(event.command.format(node=node))
+    mesh.lab(event.repair.format(node=node))
+
+
 def strike(services, name, node):
     mesh, observer = services[0].mesh, services[0].lab.observer
-    harm, command = EVENTS[name]
+    event, harm = EVENTS[name], EVENTS[name].harm
+    for service in services:
+        service.events.append((time.monotonic(), f"{name} at {node}"))
     victims = [b for s in services for b in s.present() if b.node.name == node]
     periods = [s.outages for s in services if harm and not is_quick(s, node)]
     if harm in ("pause", "end"):
         periods += [b.failing for b in victims]
         periods += [b.ending for b in victims if harm == "end"]
-        now = time.monotonic()
-        outage_s = OUTAGE_S * (1 if mesh.timers == "real" else LONG_TIMERS)
-        for service in services:
-            service.outages.append([now, now + outage_s])
     for each in periods:
         each.begin()
     if name.startswith("reboot"):
         with mesh.unwatched(node):
-            mesh.lab(command.format(node=node))
+            run_commands(services, event, node)
             for backend in victims:
                 backend.unwatch()
-    elif command:
-        mesh.lab(command.format(node=node))
+    elif event.command:
+        run_commands(services, event, node)
     else:
-        victims = [b for b in victims if b.can_restart]
-        for backend in victims:
-            end(backend.process)
-        time.sleep(1)
-        for backend in victims:
-            backend.start()
+        restart_backends(services, victims)
     if mesh.layout["gossip"] == "flat":
         mesh.lab(f"soon lab_uses_all {EDGE} && soon lab_uses_all {node}")
     wanted = {s.name: {b.spec for b in s.present()} for s in services}

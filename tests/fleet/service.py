@@ -289,6 +289,7 @@ class Service(contextlib.ExitStack):
         self.n = self.borrow(self.mesh.numbers)
         self.backends = {}
         self.wrongs = set()  # replies that no fault excuses
+        self.events = []  # the time and a description of each step of a script
         self.outages = Periods()  # Any flow may be lost.
         # These are above the ports of backends, which the rules of faults match.
         self.source_ports = itertools.cycle(range(33000, 51000))
