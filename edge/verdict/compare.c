@@ -31,6 +31,7 @@
 #define SHARE_TYPICAL 0.9f    /* stands for the past of a port that has none */
 #define LEGACY_TYPICAL 0.75f  /* of a failed sibling's share; long polls make short samples vary */
 #define SUCCESSOR_GROWTH 1.8f /* the last of two backends gets twice its flows */
+#define SUCCESSOR_FLOWS 6     /* unserved in a row, which need no usual client */
 /* The less the port's own past says, the more evidence the siblings must give. */
 #define EVIDENCE_WITH_LOSS 6.0f
 #define EVIDENCE_WITHOUT_LOSS 10.0f
@@ -212,12 +213,15 @@ static struct verdict_share judge_successor(const struct verdict_port *p, struct
 {
 	struct verdict_share s;
 
-	if (!own.shortfall || !own.is_witnessed)
-		return own;
-	if (own.has_fallen)
+	if (own.has_fallen) {
 		s = verdict_history_judge(p->history, 0, SUCCESSOR_GROWTH, now_ms);
-	else
+		/* The sibling's clients are strangers here, but they do not vanish together with it. */
+		s.is_witnessed |= !s.served && !s.has_more_flows && s.asked >= SUCCESSOR_FLOWS;
+	} else if (own.shortfall && own.is_witnessed) {
 		s = verdict_history_inherit(p->history, p->sibling.left_share, now_ms);
+	} else {
+		return own;
+	}
 	return verdict_share_is_proven(&s, false) ? s : own;
 }
 

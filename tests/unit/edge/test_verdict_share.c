@@ -319,6 +319,28 @@ static void test_long_polls_and_the_flows_of_a_drained_sibling_hide_no_partial_l
 	}
 }
 
+static void test_the_clients_of_a_drained_sibling_show_a_hang_but_a_flood_does_not(void **state)
+{
+	const struct stream rare = {CLIENTS(2, CROWD), .bytes = BYTES},
+			    junk = {STRANGERS(40, CROWD), JUNK};
+	long found[2] = {0};
+	const long runs = 50;
+
+	(void)state;
+	for (long i = 0; i < 2 * runs; i++) {
+		bool is_hung = i % 2;
+
+		world_begin("Nn", false, i / 2);
+		(void)world_run(10, rare, none);
+		world_set_loss(is_hung);
+		world.app[1].port.is_unused = true;
+		found[is_hung] +=
+			world_run(9, is_hung ? rare : none, is_hung ? none : junk).faults > 1;
+	}
+	assert_int_equal(found[false], 0);
+	assert_in_range(found[true], runs * 9 / 10, runs);
+}
+
 static void test_pinned_clients_with_long_polls_leave_a_lossy_heir(void **state)
 {
 	(void)state;
@@ -550,6 +572,8 @@ int main(void)
 		cmocka_unit_test(test_clients_with_long_polls_leave_a_lossy_heir),
 		cmocka_unit_test(
 			test_long_polls_and_the_flows_of_a_drained_sibling_hide_no_partial_loss),
+		cmocka_unit_test(
+			test_the_clients_of_a_drained_sibling_show_a_hang_but_a_flood_does_not),
 		cmocka_unit_test(test_pinned_clients_with_long_polls_leave_a_lossy_heir),
 		cmocka_unit_test(
 			test_one_reply_in_five_does_not_end_the_report_of_the_only_backend),
