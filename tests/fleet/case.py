@@ -224,6 +224,9 @@ class Case:
         """All deadlines count from the fault's last step."""
         self.began = time.monotonic()
         self.outage[1] = self.began + self.fault.outage_s
+        # A new edged does not know that the service is one-way.
+        if self.has("fault=disk app=one-way") and self.fault.name.endswith("restart"):
+            self.compared_until = self.began + COMPARED_S
 
     def disturb(self):
         for backend, fault in self.victims.items():
