@@ -53,7 +53,8 @@ def leaves_heir_without_example(case):
     removed = [b for b, fault in case.victims.items() if fault.name == "remove"]
     return (
         EDGE in case.mesh.old
-        and case.has("second=app-mute local=prefer")
+        and case.has("second=app-mute")
+        and not case.has("local=default hash!=source")
         and any(b.node.name == EDGE for b in removed)
     )
 
