@@ -87,9 +87,13 @@ ethernet_restart() { # NODE [FROM]: as the package does it; FROM=lab/next/ upgra
 
 # Opens TCP connections to an address, which ethernet_broken reports on.
 ethernet_connect() { # ADDRESS COUNT
+	local commands
 	mkfifo "$LAB_DIR/ask-$1"
 	: >"$LAB_DIR/told-$1"
-	lab_in c "$OUT/lab/flows" hold "$1" 7000 0 "$2" 0<>"$LAB_DIR/ask-$1" >>"$LAB_DIR/told-$1" 2>"$LAB_DIR/flows-$1.log" &
+	# A pipe that no process has open drops its content, so it is opened before the job starts.
+	exec {commands}<>"$LAB_DIR/ask-$1"
+	lab_in c "$OUT/lab/flows" hold "$1" 7000 0 "$2" <&"$commands" >>"$LAB_DIR/told-$1" 2>"$LAB_DIR/flows-$1.log" &
+	exec {commands}>&-
 	[ "$(ethernet_tell "$1" report | jq -c '[.by[]|.tcp,.lost]')" = "[$2,0]" ]
 }
 ethernet_has_told() { [ "$(wc -l <"$LAB_DIR/told-$1")" -gt "$2" ]; } # ADDRESS LINES
