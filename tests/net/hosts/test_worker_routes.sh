@@ -23,7 +23,8 @@ for space in fra-2 fra-2-box; do
 	lab_web $space $space 8080 0.0.0.0 '[::]'
 done
 lab_echo c c 7000
-worker sysctl -qw net.ipv4.conf.all.rp_filter=1
+# The worker's own sockets would take the detour if they got a backend's port.
+worker sysctl -qw net.ipv4.conf.all.rp_filter=1 net.ipv4.ip_local_reserved_ports=39999-40000
 worker ip route add 10.1.1.0/24 via 10.1.2.1
 worker ip tuntap add mode tun name vpn0
 lab_app vpn fra-2 socat -u TUN,tun-name=vpn0,iff-up,iff-no-pi "CREATE:$LAB_DIR/vpn"
