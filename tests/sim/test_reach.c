@@ -257,6 +257,27 @@ static void test_tunnel_when_stuck_then_named(void **state)
 	sim_free(s);
 }
 
+static void test_tunnel_when_cut_both_ways_then_no_end_claims_to_hear_the_other(void **state)
+{
+	(void)state;
+	for (unsigned i = 0; i < 8; i++) {
+		struct sim *s = cluster(&(struct sim_config){
+			.nodes = 4, .probe_interval_ms = 200, .seed = sim_seed(50 + i)});
+
+		sim_cut(s, 0, 3, true);
+		sim_cut(s, 3, 0, true);
+		for (int step = 0; step < 100; step++) {
+			sim_run(s, 200);
+			findings_at(s, 2);
+			for (size_t k = 0; k < 4; k++)
+				assert_false(node[k].row.peer_count &&
+					     node[k].row.peer[0].cause == REACH_DEAF);
+		}
+		assert_int_equal(findings_at(s, 2), 1);
+		sim_free(s);
+	}
+}
+
 static uint64_t unanswered_ms(const struct sim *s, size_t i)
 {
 	return gossip_core_unanswered_ms(s->node[i].core, s->node[i].core->now_ms);
@@ -495,6 +516,8 @@ int main(void)
 		cmocka_unit_test(test_link_when_one_way_then_named_with_its_direction),
 		cmocka_unit_test(test_row_when_a_node_has_missed_it_then_it_is_sent_again),
 		cmocka_unit_test(test_tunnel_when_stuck_then_named),
+		cmocka_unit_test(
+			test_tunnel_when_cut_both_ways_then_no_end_claims_to_hear_the_other),
 		cmocka_unit_test(test_unanswered_when_a_node_only_hears_then_it_alone_knows),
 		cmocka_unit_test(test_paths_when_one_node_misses_half_then_it_is_named_alone),
 		cmocka_unit_test(test_data_when_a_kernel_is_silent_then_named),

@@ -360,7 +360,9 @@ static uint8_t cause_of(const struct gossip_core *c, const struct member *m, uin
 		return 0;
 	if (p->bad_ms && m->state != GOSSIP_SUSPECT) {
 		*ret_since = p->bad_ms;
-		return c->now_ms < m->heard_ms + HEARD_FRESH_MS ? REACH_DEAF : REACH_UNHEARD;
+		return m->heard_ms > p->bad_ms && c->now_ms < m->heard_ms + HEARD_FRESH_MS
+			       ? REACH_DEAF
+			       : REACH_UNHEARD;
 	}
 	if (p->data_bad_ms && m->path.is_silent && c->now_ms >= p->data_bad_ms + SILENT_MS) {
 		*ret_since = p->data_bad_ms;
