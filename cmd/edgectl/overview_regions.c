@@ -177,10 +177,16 @@ void overview_show_bypasses(const msgpack_object *r)
 
 	for (size_t i = 0; i < ectl_count(all, "paths"); i++) {
 		const msgpack_object *p = ectl_at(all, "paths", i);
+		const char *from = ectl_str(p, "from"), *to = ectl_str(p, "to");
 
-		if (ectl_has(p, "relay") && count++ < BYPASSES_MAX)
-			ectl_paragraph("", "bypass: %s reaches %s through %s", ectl_str(p, "from"),
-				       ectl_str(p, "to"), ectl_str(p, "relay"));
+		if (!ectl_has(p, "relay") || count++ >= BYPASSES_MAX)
+			continue;
+		if (strcmp(from, to) == 0)
+			ectl_paragraph("", "bypass: two nodes of %s reach each other through %s",
+				       from, ectl_str(p, "relay"));
+		else
+			ectl_paragraph("", "bypass: %s reaches %s through %s", from, to,
+				       ectl_str(p, "relay"));
 	}
 	if (count > BYPASSES_MAX)
 		ectl_line("and %zu more: see the status page", count - BYPASSES_MAX);

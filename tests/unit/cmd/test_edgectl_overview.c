@@ -43,6 +43,15 @@ static void test_brief_when_there_is_traffic_then_each_region_and_service_has_a_
 	assert_int_equal(run("status --brief --wide"), 2);
 }
 
+static void test_brief_when_a_bypass_is_within_a_region_then_it_says_so(void **state)
+{
+	(void)state;
+	fake.rate[0] = (struct agent_rate){AGENT_RATE_PATH, "fra", "fra", 3000, "a1"};
+	must_start();
+	run_brief();
+	must_print("bypass: two nodes of fra reach each other through a1\n");
+}
+
 static void test_brief_when_a_region_does_not_report_then_sums_are_marked(void **state)
 {
 	(void)state;
@@ -91,6 +100,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		LIVE(test_brief_when_there_is_traffic_then_each_region_and_service_has_a_line),
+		LIVE(test_brief_when_a_bypass_is_within_a_region_then_it_says_so),
 		LIVE(test_brief_when_a_region_does_not_report_then_sums_are_marked),
 		LIVE(test_brief_when_nodes_are_drained_or_upgraded_then_says_so),
 		LIVE(test_brief_when_names_are_long_then_optional_columns_give_way),
