@@ -48,7 +48,7 @@ void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct 
 		relation.is_near || (p->history && verdict_history_is_imported(p->history));
 	float share = model_served_share(has_same_flows ? c->shares : c->import_shares, port_idx);
 	/* An older release publishes neither its prompt ports nor whether its limit hands over flows. */
-	bool is_old = c->serving_ports && !c->prompt_ports;
+	bool is_old = !relation.is_current && c->serving_ports && !c->prompt_ports;
 	struct verdict_sibling *s = &p->sibling;
 
 	s->is_selecting |=
@@ -368,6 +368,22 @@ bool verdict_may_get_other_flows(const struct verdict_port *p)
 	return p->is_pinned && !p->share.is_witnessed && p->sibling.share_max < SIBLING_SHARE_CLEAN;
 }
 
+/* A port that has never replied knows its clients only from their handshakes, which junk completes too. But a working
+ * application closes those connections. */
+static bool may_have_only_strangers(const struct verdict_port *p)
+{
+	bool has_vouched_client = p->past.replied_ms || p->sibling.legacy || has_taken_client(p) ||
+				  p->past.failures >= FAILED_FLOWS;
+
+	return p->is_pinned && (!p->share.is_witnessed || !has_vouched_client);
+}
+
+/* Pinned junk reaches no sibling, so it must have gone on while the siblings served. */
+static bool may_be_past_junk(const struct verdict_port *p)
+{
+	return may_have_only_strangers(p) && p->history->asked_ms <= p->comparison.idle_ms;
+}
+
 bool verdict_is_below_past(const struct verdict_port *p)
 {
 	const struct verdict_share *s = &p->share;
@@ -379,6 +395,8 @@ bool verdict_is_below_past(const struct verdict_port *p)
 		return s->shortfall && (s->is_witnessed || has_example || fails_every_flow(p));
 	if (s->shortfall == VERDICT_SHARE_NEVER && !has_example)
 		return s->is_lasting && fails_every_flow(p);
+	if (s->shortfall == VERDICT_SHARE_NEVER && may_be_past_junk(p))
+		return false;
 	if (s->has_brief_past && !s->is_inherited && p->sibling.is_serving && !has_example)
 		return false;
 	return verdict_share_is_proven(s, counts_moderate_loss(p));
@@ -413,16 +431,6 @@ static bool may_have_lucky_sibling(const struct verdict_port *p)
 	       p->history->asked_ms < p->comparison.level_ms + LEAD_MS;
 }
 
-/* A port that has never replied knows its clients only from their handshakes, which junk completes too. But a working
- * application closes those connections. */
-static bool may_have_only_strangers(const struct verdict_port *p)
-{
-	bool has_vouched_client = p->past.replied_ms || p->sibling.legacy || has_taken_client(p) ||
-				  p->past.failures >= FAILED_FLOWS;
-
-	return p->is_pinned && (!p->share.is_witnessed || !has_vouched_client);
-}
-
 /* Junk that fills a sibling's places is handed over to a port without a past, before it lowers the sibling's share. */
 static bool may_have_stale_sibling(const struct verdict_port *p)
 {
@@ -453,10 +461,7 @@ bool verdict_is_below_siblings(const struct verdict_port *p)
 	if (s->has_fallen && s->served && s->evidence < EVIDENCE_OF_PARTIAL &&
 	    (p->sibling.share_count < 2 || p->sibling.has_standby))
 		return false;
-	if (may_have_lucky_sibling(p) || may_have_stale_sibling(p))
-		return false;
-	/* Pinned junk reaches no sibling, so it must have gone on while the siblings served. */
-	if (may_have_only_strangers(p) && p->history->asked_ms <= p->comparison.idle_ms)
+	if (may_have_lucky_sibling(p) || may_have_stale_sibling(p) || may_be_past_junk(p))
 		return false;
 	if (best <= (may_be_junk ? clean_share : 0))
 		return false;

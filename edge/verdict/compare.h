@@ -22,6 +22,7 @@ struct verdict_relation {
 	bool is_light;	 /* its weight gives it too few flows for a comparison */
 	bool has_limit;	 /* on its connections */
 	bool is_unheard; /* its health record may be out of date */
+	bool is_current; /* its release is known to publish all of model_comparison */
 	bool is_unused;	 /* failing or drained */
 };
 

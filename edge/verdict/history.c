@@ -7,6 +7,7 @@
 
 #define SPAN_MS 500u
 #define SPAN_AGE_MS 30000u /* an older span belongs to the past */
+#define GAPS 32u	   /* older gaps fade from their mean */
 #define PAST_FADE (1 - 1.0f / VERDICT_SPANS)
 
 /* ---- recording */
@@ -54,6 +55,15 @@ static void note_backlog(struct verdict_backlog *b, const struct verdict_counts 
 		b->flows = c->late ? INFINITY : 0;
 }
 
+static void note_gap(struct verdict_history *h, uint64_t now_ms)
+{
+	if (!h->served_ms)
+		return;
+	h->gaps += h->gaps < GAPS;
+	h->gap_ms = (h->gap_ms * (h->gaps - 1) + MIN(now_ms - h->served_ms, VERDICT_STALE_MS)) /
+		    h->gaps;
+}
+
 void verdict_history_add(struct verdict_history *h, const struct verdict_flows *f, uint64_t now_ms)
 {
 	struct verdict_span *s = h->span;
@@ -86,6 +96,7 @@ void verdict_history_add(struct verdict_history *h, const struct verdict_flows *
 		return;
 	if (f->clients.served != h->served_client)
 		h->other_served_ms = h->served_ms;
+	note_gap(h, now_ms);
 	h->served_client = f->clients.served;
 	h->served_ms = now_ms;
 }

@@ -75,6 +75,8 @@ struct verdict_history {
 	} backlog;
 	uint16_t served_client;		     /* the latest */
 	uint64_t served_ms, other_served_ms; /* when it, and any other client, was last served */
+	uint64_t gap_ms; /* the mean time between observations with a served flow */
+	unsigned gaps;	 /* in that mean */
 };
 
 static inline void verdict_counts_add(struct verdict_counts *sum, const struct verdict_counts *c,

@@ -19,6 +19,11 @@
 #define STEADY_ANSWERS 5u
 #define DIALOGUE_ANSWERS 32u /* more than the handshake of a one-way flow has */
 #define CROWD_CLIENTS 64u    /* a port with so many new clients is public: anybody is a witness */
+#define VISITORS 5u	     /* new clients for each returning one show that few clients return */
+/* Waits at a quiet port, in mean gaps between its served flows. */
+#define OVERDUE_GAPS 5u	     /* chance rarely leaves so long without a client */
+#define PAUSE_GAPS 10u	     /* what follows is a new episode */
+#define FLOOD_FACTOR 5	     /* of the usual rate of flows */
 #define VOTES_MAX 16	     /* so that the sizes of recent requests decide */
 #define DELAYED_ACK_MS 250u  /* Linux acknowledges data within 200 ms */
 #define REPEAT_MAX_MS 30000u /* a client that has not repeated its request by then has left */
@@ -120,10 +125,25 @@ static void note_size(struct verdict_port *p, uint16_t bytes)
 	p->silence.usual = MAX(-VOTES_MAX, MIN(p->silence.usual + vote, VOTES_MAX));
 }
 
-/* A public port has too many clients to recognize them, so any changing addresses stand for them. */
-static bool is_witness(const struct verdict_port *p, uint16_t client, uint16_t previous)
+/* A port whose clients hardly ever return cannot recognize them, so any changing addresses stand for them. At a quiet port,
+ * a run of junk is likely, so they do that only once a served flow is overdue, and not in a flood. */
+static bool are_strangers_usual(const struct verdict_port *p, uint64_t now_ms)
 {
-	bool is_public = p->silence.was_steady && p->past.newcomers == CROWD_CLIENTS;
+	const struct verdict_history *h = p->history;
+	uint64_t gap_ms = MAX(h->gap_ms, SERVING_MS / OVERDUE_GAPS);
+
+	if (p->past.newcomers == CROWD_CLIENTS && p->silence.was_steady)
+		return true;
+	if (p->past.newcomers < VISITORS * (p->past.returns + 1) || !h->waiting_ms ||
+	    h->waiting_ms > h->served_ms + PAUSE_GAPS * gap_ms)
+		return false;
+	return now_ms >= MAX(h->served_ms + OVERDUE_GAPS * gap_ms, h->waiting_ms + SERVING_MS) &&
+	       verdict_history_flows_per_s(h, now_ms) * (float)h->gap_ms / 1000 <= FLOOD_FACTOR;
+}
+
+static bool is_witness(const struct verdict_port *p, uint16_t client, uint16_t previous,
+		       uint64_t now_ms)
+{
 	/* A working sibling's client may be outside this port's allow list. */
 	bool takes_sibling_clients = !p->past.replied_ms || p->sibling.has_failed;
 	/* A container admits any sender until it answers, and a pinned one may send only junk. */
@@ -132,7 +152,7 @@ static bool is_witness(const struct verdict_port *p, uint16_t client, uint16_t p
 	return (is_recognized(p, client) && !may_know_strangers) ||
 	       (takes_sibling_clients && client &&
 		client == verdict_client_tag(&p->sibling.client)) ||
-	       (is_public && previous && client != previous);
+	       (are_strangers_usual(p, now_ms) && previous && client != previous);
 }
 
 /* Requests are counted once in each tick of the kernel, so a busy port cannot tell that it has no sessions. */
@@ -181,7 +201,7 @@ static void note_requests(struct verdict_port *p, const struct verdict_traffic *
 		p->past.earliest = t->asked;
 	if (t->sign[DP_SIGN_REQUEST])
 		note_size(p, t->asked_bytes);
-	if (is_witness(p, verdict_client_tag(&t->asked), verdict_client_tag(&s->asker)) &&
+	if (is_witness(p, verdict_client_tag(&t->asked), verdict_client_tag(&s->asker), now_ms) &&
 	    !(t->sign[DP_SIGN_REPLY] && ip_equal(&t->asked, &t->served))) {
 		s->witness = t->asked;
 		s->witness_ms = now_ms;
@@ -215,8 +235,10 @@ static bool ends_fault(const struct verdict_port *p, const struct verdict_traffi
 
 static void note_answers(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
 {
-	if (now_ms - p->past.answered_ms > PAUSE_MS)
-		p->past.answers = p->past.served = p->past.newcomers = 0;
+	uint64_t idle_ms = now_ms - MAX(p->past.answered_ms, p->past.full_ms);
+
+	if (idle_ms > MAX(PAUSE_GAPS * p->history->gap_ms, PAUSE_MS))
+		p->past.answers = p->past.served = p->past.newcomers = p->past.returns = 0;
 	p->past.served += t->tally[DP_TALLY_SERVED] && p->past.served < DIALOGUE_ANSWERS;
 	p->past.answered_ms = now_ms;
 	if (t->sign[DP_SIGN_ACCEPTED]) {
@@ -302,6 +324,8 @@ static void note_failures(struct verdict_port *p, const struct verdict_traffic *
 		p->past.stuck_ms = now_ms;
 	if (t->was_full)
 		p->past.full_ms = now_ms;
+	if (t->has_turned_away)
+		p->past.turned_away_ms = now_ms;
 	if (t->tally[DP_TALLY_ABANDONED] > 0)
 		p->past.abandoned_ms = now_ms;
 }
@@ -339,14 +363,15 @@ static void note_restarted_flows(struct verdict_port *p, const struct verdict_tr
 
 /* Only the client of a new flow is a witness here, because older flows go on beside junk. Only the last flow's client is known.
  * After a stranger it stands for one flow, which a later observation may count. */
-static float count_witnesses(struct verdict_port *p, uint16_t opener, float asked)
+static float count_witnesses(struct verdict_port *p, uint16_t opener, float asked, uint64_t now_ms)
 {
 	struct verdict_past *past = &p->past;
 	float count;
 
 	if (opener) {
 		past->opener_flows = past->is_opener_witness ? INFINITY : 1;
-		past->is_opener_witness = is_witness(p, opener, past->opener);
+		past->is_opener_witness = is_witness(p, opener, past->opener, now_ms);
+		past->returns += is_recognized(p, opener) && past->newcomers < CROWD_CLIENTS;
 		past->opener = opener;
 	}
 	if (!past->is_opener_witness || asked <= 0)
@@ -354,6 +379,17 @@ static float count_witnesses(struct verdict_port *p, uint16_t opener, float aske
 	count = MIN(asked, past->opener_flows);
 	past->opener_flows -= count;
 	return count;
+}
+
+/* A flow that a full port hands over is served elsewhere, and long polls may hold the places. It counts like a refused one if the
+ * port was refusing flows until a candidate took them, or if a client has given up at a port that has had no long polls. */
+static bool is_kept_away(const struct verdict_port *p, const struct verdict_traffic *t)
+{
+	const struct verdict_history *h = p->history;
+	uint64_t lost_ms =
+		MAX(p->past.turned_away_ms, h->longest_wait_ms ? 0 : p->past.abandoned_ms);
+
+	return t->has_turned_away || (t->was_full && lost_ms > h->served_ms);
 }
 
 /* While unserved flows hold the places of a limit, a client that the limit turns away is unserved too. Junk can also hold places,
@@ -370,7 +406,8 @@ static void count_turned_away(struct verdict_port *p, const struct verdict_traff
 		past->witness_opened_ms = 0;
 	is_overdue = past->witness_opened_ms && now_ms >= past->witness_opened_ms + SUSPECT_MS;
 	if (is_stuck ||
-	    (is_overdue && t->has_turned_away && p->history->waiting_ms && past->replied_ms)) {
+	    (is_overdue && is_kept_away(p, t) && p->history->waiting_ms && past->replied_ms)) {
+		past->stuck_ms = now_ms;
 		f->counts.asked++;
 		f->witnesses += (float)(past->witness_opened_ms != 0);
 	}
@@ -394,7 +431,7 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 
 	p->past.greets |= t->sign[DP_SIGN_GREETED] && !tally[DP_TALLY_LATE];
 	f.counts.asked += (float)count_quiet_flows(p, tally[DP_TALLY_QUIET], now_ms);
-	f.witnesses = count_witnesses(p, t->clients.asked, f.counts.asked);
+	f.witnesses = count_witnesses(p, t->clients.asked, f.counts.asked, now_ms);
 	count_turned_away(p, t, &f, now_ms);
 	p->past.has_served_promptly |= f.counts.served > f.counts.late;
 	p->proof.late += f.counts.late;

@@ -70,7 +70,7 @@ struct verdict_port {
 		uint64_t answered_ms;
 		uint64_t acked_ms;   /* its kernel has responded to a segment other than a SYN */
 		uint64_t unacked_ms; /* the first request after that */
-		uint64_t requested_ms, refused_ms, abandoned_ms, full_ms;
+		uint64_t requested_ms, refused_ms, abandoned_ms, full_ms, turned_away_ms;
 		uint64_t unreachable_ms; /* the kernel has found no way for a request */
 		uint64_t forwarded_ms;	 /* of the latest finding with is_forwarded */
 		uint64_t accepted_ms;	 /* a new flow has got its first answer */
@@ -85,9 +85,10 @@ struct verdict_port {
 		uint32_t answers;   /* observations with an answer, since the last long pause */
 		uint32_t served;    /* observations with a served flow, likewise */
 		uint32_t newcomers; /* served clients that were not known, likewise */
+		uint32_t returns;   /* new flows of known clients, until there are many newcomers */
 		uint32_t repeats;   /* SYN-ACKs without a SYN, since it last served a flow */
 		uint32_t failures;  /* DP_TALLY_FAILED, since it last served or finished a flow */
-		uint64_t stuck_ms;  /* a limit has kept a flow away after such a failure */
+		uint64_t stuck_ms;  /* a flow that a limit has kept away has counted as unserved */
 		uint64_t sizes;	    /* of requests while it answered: a bit for each, modulo 64 */
 		struct ip_addr known[VERDICT_CLIENTS]; /* admitted clients, newest first */
 		struct verdict_tags recognized;	       /* their tags, likewise */
@@ -172,11 +173,13 @@ struct verdict_port {
 	uint64_t examine_ms; /* no examination begins earlier */
 
 	enum fault fault;
-	uint64_t fault_ms;  /* when it began */
-	uint64_t expiry_ms; /* of a tentative proof */
-	float legacy;	    /* the share that was expected of the port then */
-	bool is_confirmed;  /* for certain, or repeatedly and without relying on clients */
-	uint64_t trial_ms;  /* when clients are to try it again; 0 = examinations suffice */
+	uint64_t fault_ms;	/* when it began */
+	uint64_t expiry_ms;	/* of a tentative proof */
+	enum fault last_fault;	/* the present or the previous one */
+	uint64_t last_fault_ms; /* when it was last observed */
+	float legacy;		/* the share that was expected of the port then */
+	bool is_confirmed;	/* for certain, or repeatedly and without relying on clients */
+	uint64_t trial_ms;	/* when clients are to try it again; 0 = examinations suffice */
 	uint32_t trial_wait_ms;
 	struct verdict_proof proof;
 };

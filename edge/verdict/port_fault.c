@@ -22,6 +22,8 @@
 #define REMEMBERED_MS 1500u
 #define ACCEPTED_MS 300000u /* then a lower share that no sibling beats is the usual one */
 #define TENTATIVE_MS 40000u /* four times as long whenever the fault returns within that time */
+#define RELAPSE_MS 15000u   /* from the end of a stall until the next one is found */
+#define RELAPSE_SHARE 0.4f  /* of its flows are assumed to be served between stalls */
 
 /* The share grows until a client comes, however rare or pinned the clients are. It shrinks while that client waits, so that
  * a failed trial costs about one flow. */
@@ -104,6 +106,8 @@ void verdict_port_end_fault_if_over(struct verdict_port *p, uint64_t now_ms)
 	uint64_t end_ms =
 		MIN(p->trial_ms + TRIAL_SPAN_MS, p->proof.is_tentative ? p->expiry_ms : UINT64_MAX);
 
+	p->last_fault = p->fault;
+	p->last_fault_ms = now_ms;
 	if (is_accepted)
 		*p->history = (struct verdict_history){0};
 	if (is_accepted || (p->trial_ms && now_ms > end_ms) ||
@@ -266,6 +270,32 @@ static bool is_convincing(const struct verdict_port *p, struct verdict_finding f
 	return p->fault || (!is_weak && s->findings >= FINDINGS);
 }
 
+/* Has the application served clients after its last stall, only to stall again? */
+static bool is_relapse(const struct verdict_port *p, enum fault fault, uint64_t now_ms)
+{
+	bool had_stalled = (p->last_fault == FAULT_STALLED || p->last_fault == FAULT_MUTE) &&
+			   now_ms < p->last_fault_ms + RELAPSE_MS;
+
+	return !p->fault && had_stalled && p->history->served_ms > p->fault_ms &&
+	       !verdict_group_is_stuck(&p->group) &&
+	       (fault == FAULT_STALLED || (fault == FAULT_MUTE && p->share.is_witnessed));
+}
+
+/* Repeated stalls are a partial loss: neither a drained queue nor one served flow shows that they are over. */
+static void convict_by_exam(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms)
+{
+	if (is_relapse(p, found.fault, now_ms)) {
+		float expected = MAX(p->legacy, verdict_history_usual(p->history));
+
+		p->proof = (struct verdict_proof){.at_ms = now_ms,
+						  .share = RELAPSE_SHARE * expected,
+						  .expected = expected,
+						  .is_by_past = true};
+		found.needs_clients = true;
+	}
+	verdict_port_convict(p, found, now_ms);
+}
+
 /* No client may come to a port that is idle or fails its check, so waiting for one would only delay the result. */
 static bool is_suspected_without_clients(const struct verdict_port *p, uint64_t now_ms)
 {
@@ -315,7 +345,7 @@ void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found,
 	if (found.fault) {
 		s->findings += s->findings < FINDINGS_WEAK;
 		if (!found.is_harmless && is_convincing(p, found))
-			verdict_port_convict(p, found, now_ms);
+			convict_by_exam(p, found, now_ms);
 		s->found = found.fault;
 		return;
 	}

@@ -25,7 +25,8 @@ from bans import banned
 from mesh import EDGE, ROUTER
 from steps import added, dead_gateway, default_check, deleted, full_queue, joined
 from steps import killed, link, mode, nft, ordered, policy, removed, setting, shell
-from steps import burst, crash_loop, on_all_backends, signals, started, tc, unready, vpn
+from steps import burst, crash_loop, on_all_backends, signals, stalls, started, tc
+from steps import unready, vpn
 
 # The namespaces of a backend's application and of its node.
 APP, NODE = "{space}", "{node}"
@@ -126,6 +127,7 @@ app_fault("quits", mode("quit"), is_certain=True)
 STOP = signals(signal.SIGSTOP, signal.SIGCONT)
 app_fault("stopped", STOP)
 app_fault("stopped-in-burst", STOP, burst(PORT), needs="protocol=tcp clients=one")
+app_fault("stalls", stalls(), needs="app!=one-way rate!=rare scope=one")
 app_fault("mute", mode("mute"), needs="app!=one-way")
 app_fault("lossy", mode("lossy"), needs="app!=one-way")
 app_fault("full", mode("full"), needs="protocol=tcp")

@@ -6,6 +6,7 @@ Names in braces are the backend's words; see service.py.
 
 import contextlib
 import itertools
+import signal
 import threading
 import time
 
@@ -106,6 +107,29 @@ def crash_loop(backend):
     is_repaired.set()
     thread.join()
     backend.set_mode("well")
+
+
+@step
+def stalls(backend):
+    """The application runs only for moments. The step ends with its second stall."""
+    is_repaired = threading.Event()
+
+    def stall():
+        backend.process.send_signal(signal.SIGSTOP)
+        is_repaired.wait(6)
+        backend.process.send_signal(signal.SIGCONT)
+        is_repaired.wait(1)
+
+    def run():
+        while not is_repaired.is_set():
+            stall()
+
+    stall()
+    thread = threading.Thread(target=run, daemon=True)
+    thread.start()
+    yield
+    is_repaired.set()
+    thread.join()
 
 
 @step

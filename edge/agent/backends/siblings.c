@@ -126,6 +126,7 @@ struct verdict_siblings agent_siblings_compare(struct own_backend *o)
 						      VERDICT_YIELD_MAX_PCT),
 			.has_limit = b->backend.intake.max_conns != 0,
 			.is_unheard = n->state == GOSSIP_HEADLESS,
+			.is_current = n->node.capabilities != 0,
 			.is_unused = !is_good};
 
 		if (!is_sibling(o, b) || !n->node.has_forwarder || !route_node_is_up(n))

@@ -10,6 +10,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <cmocka.h>
 
@@ -21,6 +22,7 @@
 #define TICK_MS 50u
 #define TICKS_PER_S (1000 / TICK_MS)
 #define DELAY_TICKS_MAX 512
+#define QUEUED_BYTES 768u /* of one datagram */
 
 struct stream {
 	double per_s;
@@ -36,6 +38,9 @@ struct app {
 	bool is_full; /* whenever junk comes, which it hands over to the next backend */
 	double loss;
 	unsigned delay_ms; /* is added to each reply */
+	uint64_t thaw_ms;  /* until then it is frozen, and requests wait in its queue */
+	unsigned queued;
+	bool hides_queue; /* as a proxy does whose upstream server is frozen */
 	struct verdict_port port;
 	struct verdict_history history;
 	struct verdict_traffic traffic; /* of this tick */
@@ -145,7 +150,8 @@ static void open_flow(const struct stream *s)
 						 : route_row(e, (size_t)lrand48() % e->row_count);
 	size_t idx = owner + (world.app[owner].is_full && s->is_ignored);
 	struct app *a = &world.app[idx];
-	uint64_t reply_ms = world.now_ms + (a->is_page ? 0 : s->delay_ms) + a->delay_ms;
+	uint64_t read_ms = MAX(world.now_ms, a->thaw_ms);
+	uint64_t reply_ms = read_ms + (a->is_page ? 0 : s->delay_ms) + a->delay_ms;
 	size_t tick = reply_ms / TICK_MS % DELAY_TICKS_MAX;
 	struct verdict_traffic *t = &a->traffic;
 	bool is_lost = drand48() < a->loss;
@@ -164,7 +170,8 @@ static void open_flow(const struct stream *s)
 	world.counts.flows++;
 	world.counts.to_spares += a->is_far || world.backend[idx].backend.intake.is_standby;
 	world.counts.asked += !s->is_ignored;
-	world.counts.lost += !s->is_ignored && is_lost;
+	world.counts.lost += !s->is_ignored && (is_lost || read_ms > world.now_ms + 1000);
+	a->queued = world.now_ms < a->thaw_ms && !a->hides_queue ? a->queued + 1 : 0;
 	if ((s->is_ignored && !a->is_page) || is_lost)
 		return;
 	if (reply_ms / 1000 - world.now_ms / 1000 > 1)
@@ -194,8 +201,11 @@ static void send_replies(struct app *a)
 
 static void examine(struct app *a)
 {
+	unsigned queued = world.now_ms < a->thaw_ms ? a->queued : 0;
 	const struct verdict_exam passed = {.socket = VERDICT_SOCKET_FOUND,
 					    .has_arrived = true,
+					    .queued = queued * QUEUED_BYTES,
+					    .queued_before = queued * QUEUED_BYTES,
 					    .narrowed_ms = world.narrowed_ms};
 
 	if (a->exam_end_ms == world.now_ms)

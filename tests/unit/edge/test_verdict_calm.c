@@ -500,9 +500,28 @@ static void test_pinned_long_polls_fail_no_backend_whose_clients_have_left(void 
 	assert_true(verdict_is_below_siblings(&p));
 }
 
+static void test_pinned_junk_that_ended_before_a_sibling_served_fails_no_new_port(void **state)
+{
+	struct verdict_history h = {.asked_ms = 1000};
+	struct verdict_port p = {.is_pinned = true,
+				 .history = &h,
+				 .comparison.idle_ms = 2000,
+				 .sibling = {.count = 1, .is_serving = true},
+				 .share = {VERDICT_SHARE_NEVER, .asked = 300, .expected = 0.94f,
+					   .evidence = 800, .is_lasting = true, .is_loss = true,
+					   .is_witnessed = true}};
+
+	(void)state;
+	assert_false(verdict_is_below_past(&p));
+	h.asked_ms = 3000;
+	assert_true(verdict_is_below_past(&p));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(
+			test_pinned_junk_that_ended_before_a_sibling_served_fails_no_new_port),
 		cmocka_unit_test(test_a_short_lull_in_which_only_long_polls_arrive_is_no_fault),
 		cmocka_unit_test(test_a_served_client_is_no_witness_for_the_junk_around_it),
 		cmocka_unit_test(

@@ -46,6 +46,10 @@ static void test_an_older_or_unheard_sibling_with_a_limit_may_hand_over_only_pol
 	(void)state;
 	assert_int_equal(examine_beside(older, plain), FAULT_PARTIAL);
 	assert_int_equal(examine_beside(older, limited), FAULT_NONE);
+	/* A current release publishes the same between a first reply and its count. */
+	assert_int_equal(examine_beside(older, (struct verdict_relation){.has_limit = true,
+									 .is_current = true}),
+			 FAULT_PARTIAL);
 	assert_int_equal(examine_beside(nothing, limited), FAULT_PARTIAL);
 	assert_int_equal(examine_beside(nothing, unheard), FAULT_NONE);
 }
@@ -285,9 +289,44 @@ static void test_late_polls_do_not_make_a_pods_allow_list_a_partial_loss(void **
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
 }
 
+/* A usual client waits for its reply, and the port is full. Returns whether a flow that it then hands over counts as unserved. */
+static bool counts_handover(struct verdict_traffic earlier, bool has_had_polls)
+{
+	const uint16_t tag = verdict_client_tag(&client);
+	const struct verdict_traffic served = {
+		.sign[DP_SIGN_REPLY] = 1,
+		.tally = {[DP_TALLY_ASKED] = 1, [DP_TALLY_SERVED] = 1},
+		.clients = {.asked = tag, .served = tag}};
+	const struct verdict_traffic waits = {.tally[DP_TALLY_ASKED] = 1, .clients.asked = tag};
+	const struct verdict_traffic full = {.was_full = true};
+	struct verdict_history h = {.longest_wait_ms = has_had_polls ? 15000 : 0};
+	struct verdict_port p = {.l4_proto = IPPROTO_TCP, .history = &h};
+	uint64_t ms = 100000;
+
+	for (int i = 0; i < 20; i++)
+		verdict_port_observe(&p, &served, ms += 100);
+	verdict_port_observe(&p, &waits, ms += 100);
+	verdict_port_observe(&p, &earlier, ms += 2000);
+	verdict_port_observe(&p, &full, ms += 100);
+	assert_int_equal(p.past.stuck_ms == ms, h.asked_ms == ms);
+	return h.asked_ms == ms;
+}
+
+static void test_a_handover_counts_as_unserved_only_after_a_client_was_lost(void **state)
+{
+	const struct verdict_traffic gives_up = {.tally[DP_TALLY_ABANDONED] = 1};
+
+	(void)state;
+	assert_false(counts_handover((struct verdict_traffic){.was_full = true}, false));
+	assert_true(counts_handover((struct verdict_traffic){.has_turned_away = true}, false));
+	assert_true(counts_handover(gives_up, false));
+	assert_false(counts_handover(gives_up, true));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_a_handover_counts_as_unserved_only_after_a_client_was_lost),
 		cmocka_unit_test(test_a_full_sibling_may_hand_over_only_long_polls),
 		cmocka_unit_test(
 			test_an_older_or_unheard_sibling_with_a_limit_may_hand_over_only_polls),

@@ -548,9 +548,74 @@ static void test_the_long_polls_of_a_first_burst_stay_in_the_past(void **state)
 	}
 }
 
+static void test_a_backend_that_stalls_repeatedly_stays_out_until_it_is_repaired(void **state)
+{
+	static const char *const layouts[] = {"Nn", "Ns", "Nf"};
+	const struct scene s = {REAL(10, 20)};
+
+	(void)state;
+	for (long i = 0; i < 6 * seeds(); i++) {
+		unsigned asked = 0, lost = 0;
+
+		begin(&s, layouts[i % 3], i);
+		world.app->hides_queue = i % 2;
+		for (int stall = 0; stall < 12; stall++) {
+			struct counts c;
+
+			world.app->thaw_ms = world.now_ms + 6000;
+			c = world_run(7, s.real, none);
+			asked += stall >= 2 ? c.asked : 0;
+			lost += stall >= 2 ? c.lost : 0;
+		}
+		if (12 * lost > asked)
+			fail_msg("%s, seed %ld: %u of %u flows are lost", layouts[i % 3], i, lost,
+				 asked);
+		(void)world_run(55, s.real, none);
+		assert_int_equal(world.app->verdict.fault, FAULT_NONE);
+	}
+}
+
+static void test_a_backend_returns_at_once_after_each_of_its_rare_stalls(void **state)
+{
+	const struct scene s = {REAL(10, 20)};
+
+	(void)state;
+	begin(&s, "Nn", 1);
+	for (int stall = 0; stall < 3; stall++) {
+		world.app->thaw_ms = world.now_ms + 6000;
+		assert_int_equal(world_run(8, s.real, none).ejections, 1);
+		assert_int_equal(world.app->verdict.fault, FAULT_NONE);
+		(void)world_run(15, s.real, none);
+	}
+}
+
+static void test_rare_clients_that_never_return_show_a_hang(void **state)
+{
+	static const char *const layouts[] = {"N", "Ns", "Nf", "NNf"};
+	const struct stream rare = {CLIENTS(0.5, CROWD), .bytes = BYTES};
+	const long runs = 20;
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(layouts); i++) {
+		long found = 0;
+
+		for (long seed = 0; seed < runs; seed++) {
+			world_begin(layouts[i], false, seed);
+			assert_int_equal(world_run(75, rare, none).faults, 0);
+			world_set_loss(1);
+			found += world_run(35, rare, none).faults != 0;
+		}
+		assert_in_range(found, runs * 9 / 10, runs);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(
+			test_a_backend_that_stalls_repeatedly_stays_out_until_it_is_repaired),
+		cmocka_unit_test(test_a_backend_returns_at_once_after_each_of_its_rare_stalls),
+		cmocka_unit_test(test_rare_clients_that_never_return_show_a_hang),
 		cmocka_unit_test(test_the_long_polls_of_a_first_burst_stay_in_the_past),
 		cmocka_unit_test(test_a_burst_at_the_start_of_a_hang_does_not_delay_its_report),
 		cmocka_unit_test(test_clients_leave_failing_backends_within_10_s_in_every_layout),
