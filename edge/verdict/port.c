@@ -371,7 +371,8 @@ static float count_witnesses(struct verdict_port *p, uint16_t opener, float aske
 	if (opener) {
 		past->opener_flows = past->is_opener_witness ? INFINITY : 1;
 		past->is_opener_witness = is_witness(p, opener, past->opener, now_ms);
-		past->returns += is_recognized(p, opener) && past->newcomers < CROWD_CLIENTS;
+		past->returns += opener != past->opener && is_recognized(p, opener) &&
+				 MAX(past->newcomers, past->returns) < CROWD_CLIENTS;
 		past->opener = opener;
 	}
 	if (!past->is_opener_witness || asked <= 0)

@@ -85,7 +85,7 @@ struct verdict_port {
 		uint32_t answers;   /* observations with an answer, since the last long pause */
 		uint32_t served;    /* observations with a served flow, likewise */
 		uint32_t newcomers; /* served clients that were not known, likewise */
-		uint32_t returns;   /* new flows of known clients, until there are many newcomers */
+		uint32_t returns;   /* of known clients after another's flow, likewise */
 		uint32_t repeats;   /* SYN-ACKs without a SYN, since it last served a flow */
 		uint32_t failures;  /* DP_TALLY_FAILED, since it last served or finished a flow */
 		uint64_t stuck_ms;  /* a flow that a limit has kept away has counted as unserved */
