@@ -23,6 +23,7 @@
 #define ACCEPTED_MS 300000u /* then a lower share that no sibling beats is the usual one */
 #define TENTATIVE_MS 40000u /* four times as long whenever the fault returns within that time */
 #define RELAPSE_MS 15000u   /* from the end of a stall until the next one is found */
+#define UNSTALLED_MS 10000u /* without a stall, before repeated ones count as over */
 #define RELAPSE_SHARE 0.4f  /* of its flows are assumed to be served between stalls */
 
 /* The share grows until a client comes, however rare or pinned the clients are. It shrinks while that client waits, so that
@@ -54,7 +55,8 @@ static bool serves_again(const struct verdict_port *p, uint64_t now_ms)
 {
 	const struct verdict_share *s = &p->share;
 
-	if (p->proof.is_narrow)
+	if (p->proof.is_narrow ||
+	    (p->proof.stalled_ms && now_ms < p->proof.stalled_ms + UNSTALLED_MS))
 		return false;
 	/* Small replies arrive although the large ones are still lost. */
 	if (p->proof.share || p->fault == FAULT_UNDELIVERED)
@@ -288,10 +290,13 @@ static void convict_by_exam(struct verdict_port *p, struct verdict_finding found
 		float expected = MAX(p->legacy, verdict_history_usual(p->history));
 
 		p->proof = (struct verdict_proof){.at_ms = now_ms,
+						  .stalled_ms = now_ms,
 						  .share = RELAPSE_SHARE * expected,
 						  .expected = expected,
 						  .is_by_past = true};
 		found.needs_clients = true;
+	} else if (p->proof.stalled_ms) {
+		p->proof.stalled_ms = now_ms;
 	}
 	verdict_port_convict(p, found, now_ms);
 }

@@ -43,7 +43,8 @@ struct verdict_share {
 
 /* The shortfall that came with a fault. */
 struct verdict_proof {
-	uint64_t at_ms; /* 0 = the fault had none */
+	uint64_t at_ms;	     /* 0 = the fault had none */
+	uint64_t stalled_ms; /* of repeated stalls: when the latest was found; otherwise 0 */
 	float share, expected;
 	bool is_by_past;
 	bool is_tentative; /* junk and a lull in clients could explain it */

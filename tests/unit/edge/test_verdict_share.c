@@ -575,6 +575,21 @@ static void test_a_backend_that_stalls_repeatedly_stays_out_until_it_is_repaired
 	}
 }
 
+static void test_the_only_backend_stays_reported_between_its_stalls(void **state)
+{
+	const struct scene s = {REAL(20, 20)};
+
+	(void)state;
+	begin(&s, "N", 1);
+	for (int stall = 0; stall < 6; stall++) {
+		world.app->thaw_ms = world.now_ms + 6000;
+		(void)world_run(8, s.real, none);
+		assert_int_equal(world.app->verdict.fault, stall ? FAULT_STALLED : FAULT_NONE);
+	}
+	(void)world_run(15, s.real, none);
+	assert_int_equal(world.app->verdict.fault, FAULT_NONE);
+}
+
 static void test_a_backend_returns_at_once_after_each_of_its_rare_stalls(void **state)
 {
 	const struct scene s = {REAL(10, 20)};
@@ -614,6 +629,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(
 			test_a_backend_that_stalls_repeatedly_stays_out_until_it_is_repaired),
+		cmocka_unit_test(test_the_only_backend_stays_reported_between_its_stalls),
 		cmocka_unit_test(test_a_backend_returns_at_once_after_each_of_its_rare_stalls),
 		cmocka_unit_test(test_rare_clients_that_never_return_show_a_hang),
 		cmocka_unit_test(test_the_long_polls_of_a_first_burst_stay_in_the_past),
