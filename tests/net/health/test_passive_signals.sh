@@ -97,8 +97,10 @@ dies_unheard() {
 }
 all_hear_passing() { for n in fra-1 fra-3; do like "$(lab_ctl $n --json backend show "$T4" | jq -r '.backends[0].health')" passing || return 1; done; }
 ok 'it dies again, while an edge loses all gossip' dies_unheard
-ok "  that edge hears the check's confirmation, and is counted" eval 'soon reach fra-2 && soon reach fra-3'
+ok "  that edge hears the check's confirmation, and is counted" soon reach fra-2
 ok '  its check brings it back' back "$T4" a-tcp fra-2 7002
+# The edge may still have been deaf when the owner published the times. The owner repeats them with those of the recovery.
+ok '  that edge learns the times too' soon reach fra-3
 ok 'a TCP server in a container is killed' dies tcp $VIP 7002 box
 ok '  and failing' is_health "$BOX4" 'failing *'
 ok '  its check brings it back' back "$BOX4" box fra-3-box 7002
