@@ -272,21 +272,28 @@ static bool is_convincing(const struct verdict_port *p, struct verdict_finding f
 	return p->fault || (!is_weak && s->findings >= FINDINGS);
 }
 
-/* Has the application served clients after its last stall, only to stall again? */
-static bool is_relapse(const struct verdict_port *p, enum fault fault, uint64_t now_ms)
+/* A stall looks like a mute application behind a proxy, and like a silent one if its socket is invisible. */
+static bool may_be_stall(enum fault fault)
 {
-	bool had_stalled = (p->last_fault == FAULT_STALLED || p->last_fault == FAULT_MUTE) &&
-			   now_ms < p->last_fault_ms + RELAPSE_MS;
+	return fault == FAULT_STALLED || fault == FAULT_MUTE || fault == FAULT_SILENT;
+}
+
+/* Has the application served clients after its last stall, only to stall again? */
+static bool is_relapse(const struct verdict_port *p, struct verdict_finding found, uint64_t now_ms)
+{
+	bool had_stalled = may_be_stall(p->last_fault) && now_ms < p->last_fault_ms + RELAPSE_MS;
+	bool is_shown_by_clients =
+		may_be_stall(found.fault) && found.needs_clients && p->share.is_witnessed;
 
 	return !p->fault && had_stalled && p->history->served_ms > p->fault_ms &&
 	       !verdict_group_is_stuck(&p->group) &&
-	       (fault == FAULT_STALLED || (fault == FAULT_MUTE && p->share.is_witnessed));
+	       (found.fault == FAULT_STALLED || is_shown_by_clients);
 }
 
 /* Repeated stalls are a partial loss: neither a drained queue nor one served flow shows that they are over. */
 static void convict_by_exam(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms)
 {
-	if (is_relapse(p, found.fault, now_ms)) {
+	if (is_relapse(p, found, now_ms)) {
 		float expected = MAX(p->legacy, verdict_history_usual(p->history));
 
 		p->proof = (struct verdict_proof){.at_ms = now_ms,
