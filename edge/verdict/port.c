@@ -382,15 +382,17 @@ static float count_witnesses(struct verdict_port *p, uint16_t opener, float aske
 	return count;
 }
 
-/* A flow that a full port hands over is served elsewhere, and long polls may hold the places. It counts like a refused one if the
- * port was refusing flows until a candidate took them, or if a client has given up at a port that has had no long polls. */
-static bool is_kept_away(const struct verdict_port *p, const struct verdict_traffic *t)
+/* A flow that a full port hands over is served elsewhere, and long polls may hold the places. It counts like a refused one
+ * soon after a refusal, or after a client has given up at a port that has had no long polls. */
+static bool is_kept_away(const struct verdict_port *p, const struct verdict_traffic *t,
+			 uint64_t now_ms)
 {
 	const struct verdict_history *h = p->history;
 	uint64_t lost_ms =
 		MAX(p->past.turned_away_ms, h->longest_wait_ms ? 0 : p->past.abandoned_ms);
 
-	return t->has_turned_away || (t->was_full && lost_ms > h->served_ms);
+	return t->has_turned_away ||
+	       (t->was_full && lost_ms > h->served_ms && now_ms < lost_ms + REPEAT_MAX_MS);
 }
 
 /* While unserved flows hold the places of a limit, a client that the limit turns away is unserved too. Junk can also hold places,
@@ -406,8 +408,8 @@ static void count_turned_away(struct verdict_port *p, const struct verdict_traff
 	if (t->clients.served == past->opener)
 		past->witness_opened_ms = 0;
 	is_overdue = past->witness_opened_ms && now_ms >= past->witness_opened_ms + SUSPECT_MS;
-	if (is_stuck ||
-	    (is_overdue && is_kept_away(p, t) && p->history->waiting_ms && past->replied_ms)) {
+	if (is_stuck || (is_overdue && is_kept_away(p, t, now_ms) && p->history->waiting_ms &&
+			 past->replied_ms)) {
 		past->stuck_ms = now_ms;
 		f->counts.asked++;
 		f->witnesses += (float)(past->witness_opened_ms != 0);

@@ -290,7 +290,7 @@ static void test_late_polls_do_not_make_a_pods_allow_list_a_partial_loss(void **
 }
 
 /* A usual client waits for its reply, and the port is full. Returns whether a flow that it then hands over counts as unserved. */
-static bool counts_handover(struct verdict_traffic earlier, bool has_had_polls)
+static bool counts_handover(struct verdict_traffic earlier, uint64_t delay_ms, bool has_had_polls)
 {
 	const uint16_t tag = verdict_client_tag(&client);
 	const struct verdict_traffic served = {
@@ -307,7 +307,7 @@ static bool counts_handover(struct verdict_traffic earlier, bool has_had_polls)
 		verdict_port_observe(&p, &served, ms += 100);
 	verdict_port_observe(&p, &waits, ms += 100);
 	verdict_port_observe(&p, &earlier, ms += 2000);
-	verdict_port_observe(&p, &full, ms += 100);
+	verdict_port_observe(&p, &full, ms += delay_ms);
 	assert_int_equal(p.past.stuck_ms == ms, h.asked_ms == ms);
 	return h.asked_ms == ms;
 }
@@ -317,10 +317,11 @@ static void test_a_handover_counts_as_unserved_only_after_a_client_was_lost(void
 	const struct verdict_traffic gives_up = {.tally[DP_TALLY_ABANDONED] = 1};
 
 	(void)state;
-	assert_false(counts_handover((struct verdict_traffic){.was_full = true}, false));
-	assert_true(counts_handover((struct verdict_traffic){.has_turned_away = true}, false));
-	assert_true(counts_handover(gives_up, false));
-	assert_false(counts_handover(gives_up, true));
+	assert_false(counts_handover((struct verdict_traffic){.was_full = true}, 100, false));
+	assert_true(counts_handover((struct verdict_traffic){.has_turned_away = true}, 100, false));
+	assert_true(counts_handover(gives_up, 100, false));
+	assert_false(counts_handover(gives_up, 31000, false));
+	assert_false(counts_handover(gives_up, 100, true));
 }
 
 int main(void)
