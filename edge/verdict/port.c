@@ -19,7 +19,7 @@
 #define STEADY_ANSWERS 5u
 #define DIALOGUE_ANSWERS 32u /* more than the handshake of a one-way flow has */
 #define CROWD_CLIENTS 64u    /* a port with so many new clients is public: anybody is a witness */
-#define VISITORS 5u	     /* new clients for each returning one show that few clients return */
+#define VISITORS 10u	     /* new clients for each returning one show that few clients return */
 /* Waits at a quiet port, in mean gaps between its served flows. */
 #define OVERDUE_GAPS 5u	     /* chance rarely leaves so long without a client */
 #define PAUSE_GAPS 10u	     /* what follows is a new episode */
@@ -390,9 +390,10 @@ static bool is_kept_away(const struct verdict_port *p, const struct verdict_traf
 	const struct verdict_history *h = p->history;
 	uint64_t lost_ms =
 		MAX(p->past.turned_away_ms, h->longest_wait_ms ? 0 : p->past.abandoned_ms);
+	bool has_lost_client = lost_ms > h->served_ms && now_ms < lost_ms + REPEAT_MAX_MS;
 
-	return t->has_turned_away ||
-	       (t->was_full && lost_ms > h->served_ms && now_ms < lost_ms + REPEAT_MAX_MS);
+	/* Connections that a firewall has blocked keep their places after its repair. */
+	return t->has_turned_away || (t->was_full && has_lost_client && p->fault != FAULT_BLOCKED);
 }
 
 /* While unserved flows hold the places of a limit, a client that the limit turns away is unserved too. Junk can also hold places,

@@ -163,8 +163,7 @@ class Oracle:
         if self.has("udp_suspect=stay protocol=udp") and case.fault.group:
             return case.began + PROMISE_S + (30 if self.has("reset_after=30s") else 3)
         losses = sorted(r.sent for r in lost(case.results(case.calm_until)))
-        is_weak = self.has("fault=app-lossy|app-crash-loop|app-stalls")
-        is_weak |= self.has("app=polls")
+        is_weak = self.has("fault=app-lossy|app-crash-loop") or self.has("app=polls")
         is_weak |= case.fault.sized_share < 1 and self.has("rate=rare")
         each = WEAK_EVIDENCE_FLOWS if is_weak else EVIDENCE_FLOWS
         needed = max(1, len(self.broken)) * (1 if self.is_certain else each)
