@@ -468,9 +468,10 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 		p->past.refused_ms = now_ms;
 	if (t->sign[DP_SIGN_PROBE_REFUSED])
 		p->past.unreachable_ms = 0;
-	/* A blocked port still sends and repeats the replies of its earlier requests. */
+	/* For some seconds, a blocked port still sends and repeats the replies of its earlier requests. */
 	if (t->sign[DP_SIGN_ACKED] || t->sign[DP_SIGN_CLOSED] ||
-	    (t->sign[DP_SIGN_REPLY] && p->fault != FAULT_BLOCKED))
+	    (t->sign[DP_SIGN_REPLY] &&
+	     (p->fault != FAULT_BLOCKED || now_ms > p->fault_ms + PAUSE_MS)))
 		p->past.acked_ms = now_ms;
 	/* After a fall, late replies may belong to earlier long polls. */
 	if (t->tally[DP_TALLY_SERVED] > (p->share.has_fallen ? t->tally[DP_TALLY_LATE] : 0))

@@ -359,6 +359,29 @@ static void test_unacknowledged_connections_that_hold_all_places_are_blocked(voi
 	assert_int_equal(port.fault, FAULT_NONE);
 }
 
+static void test_a_repaired_port_that_is_full_of_working_connections_recovers(void **state)
+{
+	const struct scene stuck = {.traits = ONE_FLOW | ANSWERS_PROBES, .exam = {ARRIVES}};
+	const struct verdict_traffic full = {.was_full = true};
+	/* A prompt reply carries the acknowledgment of its request. */
+	const struct verdict_traffic dialogue = {
+		.sign = {[DP_SIGN_REQUEST] = 1, [DP_SIGN_REPLY] = 1}, .was_full = true};
+
+	(void)state;
+	begin(0);
+	add_busy_sibling();
+	for (unsigned ms = 0; ms < 8000 && !port.fault; ms += STEP_MS) {
+		verdict_port_observe(&port, &full, now_ms);
+		step(&stuck, true);
+	}
+	assert_int_equal(port.fault, FAULT_BLOCKED);
+	for (unsigned ms = 0; ms < 70000; ms += STEP_MS) {
+		verdict_port_observe(&port, &dialogue, now_ms);
+		step(&stuck, false);
+	}
+	assert_int_equal(port.fault, FAULT_NONE);
+}
+
 static void test_a_kernel_that_has_stopped_acknowledging_explains_a_partial_loss(void **state)
 {
 	const struct verdict_exam passed = {ARRIVES};
@@ -463,6 +486,7 @@ static void test_rare_datagrams_do_not_delay_the_fault_of_a_blocked_one_way_port
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_a_repaired_port_that_is_full_of_working_connections_recovers),
 		cmocka_unit_test(
 			test_a_mute_application_that_restarts_and_stays_mute_keeps_its_fault),
 		cmocka_unit_test(
