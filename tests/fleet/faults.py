@@ -127,9 +127,9 @@ app_fault("quits", mode("quit"), is_certain=True)
 STOP = signals(signal.SIGSTOP, signal.SIGCONT)
 app_fault("stopped", STOP)
 app_fault("stopped-in-burst", STOP, burst(PORT), needs="protocol=tcp clients=one")
-# Pinned clients stay with the sibling after the first stall, so they show no second one.
+# Pinned clients leave after the first stall, so they show no second one.
 UNPINNED = "hash!=source local=default"
-app_fault("stalls", stalls(), needs=f"app!=one-way rate!=rare scope=one {UNPINNED}")
+app_fault("stalls", stalls(), needs=f"app!=one-way rate!=rare {UNPINNED}")
 app_fault("mute", mode("mute"), needs="app!=one-way")
 app_fault("lossy", mode("lossy"), needs="app!=one-way")
 app_fault("full", mode("full"), needs="protocol=tcp")
