@@ -313,7 +313,8 @@ static void note_failures(struct verdict_port *p, const struct verdict_traffic *
 	int failed = t->tally[DP_TALLY_FAILED];
 	/* A firewall that passes only SYNs lets connections take places, but none of them can fail or end. */
 	bool is_ignored = verdict_port_unacknowledged_ms(p) >= DELAYED_ACK_MS &&
-			  now_ms < p->past.requested_ms + REPEAT_MAX_MS;
+			  now_ms < p->past.requested_ms + REPEAT_MAX_MS &&
+			  !t->sign[DP_SIGN_REPLY] && p->past.replied_ms < p->past.requested_ms;
 
 	if (t->tally[DP_TALLY_SERVED] || failed < 0 ||
 	    t->sign[DP_SIGN_CLOSED] > failed + t->tally[DP_TALLY_MISSED])
@@ -468,10 +469,9 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 		p->past.refused_ms = now_ms;
 	if (t->sign[DP_SIGN_PROBE_REFUSED])
 		p->past.unreachable_ms = 0;
-	/* For some seconds, a blocked port still sends and repeats the replies of its earlier requests. */
+	/* A blocked port still sends and repeats the replies of its earlier requests. */
 	if (t->sign[DP_SIGN_ACKED] || t->sign[DP_SIGN_CLOSED] ||
-	    (t->sign[DP_SIGN_REPLY] &&
-	     (p->fault != FAULT_BLOCKED || now_ms > p->fault_ms + PAUSE_MS)))
+	    (t->sign[DP_SIGN_REPLY] && p->fault != FAULT_BLOCKED))
 		p->past.acked_ms = now_ms;
 	/* After a fall, late replies may belong to earlier long polls. */
 	if (t->tally[DP_TALLY_SERVED] > (p->share.has_fallen ? t->tally[DP_TALLY_LATE] : 0))
