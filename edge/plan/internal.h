@@ -219,6 +219,7 @@ struct plan_state {
 	size_t backend_count, backend_room;
 	struct plan_svc_ent *svc;
 	size_t svc_count;
+	uint64_t svc_gone_ms; /* when a table was last removed; 0 = never */
 	struct plan_vip_ent *vip;
 	size_t vip_count;
 	struct plan_page_ent *page;

@@ -199,6 +199,14 @@ static void inherit_all(const struct plan_work *w, struct plan_block *old, uint3
 	}
 }
 
+static bool was_known(const struct plan_work *w, size_t view_idx)
+{
+	struct plan_backend_key key;
+
+	plan_backend_key_of(w->view, view_idx, &key);
+	return plan_find_backend(w->old, &key) != NULL;
+}
+
 /* Do the maps have this backend or its node as down? */
 static bool was_down(const struct plan_work *w, size_t view_idx)
 {
@@ -276,16 +284,21 @@ static uint32_t drained_formers(const struct plan_work *w, const struct route_en
 }
 
 /* A node that is back in touch has missed the tables by which the other edges placed flows, so any row may have flows on any
- * node of the region or the table. */
-static uint32_t missed_formers(const struct plan_work *w, const struct route_entry *e)
+ * node of the region or the table. The same holds for the backends that a removed service has kept until it was restored. */
+static uint32_t missed_formers(const struct plan_work *w, const struct route_entry *e, bool is_new)
 {
+	uint64_t back_ms = w->view->back_ms, gone_ms = w->old->svc_gone_ms;
+	bool is_back = back_ms && w->now_ms <= back_ms + ROUTE_NOTICE_MS;
+	bool may_be_restored = is_new && gone_ms && w->now_ms < gone_ms + PLAN_PREV_MS;
 	uint32_t formers = 0;
 
-	if (!w->view->back_ms || w->now_ms > w->view->back_ms + ROUTE_NOTICE_MS)
+	if (!is_back && !may_be_restored)
 		return 0;
 	for (const struct route_choice *c = e->choice; c < e->choice + e->choice_count; c++) {
 		struct plan_loser loser = plan_loser_at(w, w->backend_idx[c->backend_idx]);
 
+		if (!is_back && !was_known(w, c->backend_idx))
+			continue;
 		if (c->weight || (loser.is_near && c->why != ROUTE_OTHER_FAMILY))
 			formers |= loser.bits;
 	}
@@ -346,7 +359,7 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e,
 	struct plan_block *old = svc ? svc->rows : NULL;
 	bool is_same = old && old->count == count, is_replay = w->before != NULL;
 	uint32_t keep_s = plan_formers_s(&w->view->service[e->service_idx]);
-	uint32_t drained = old ? 0 : drained_formers(w, e), missed = missed_formers(w, e);
+	uint32_t drained = old ? 0 : drained_formers(w, e), missed = missed_formers(w, e, !svc);
 	uint32_t targets = handover_targets(w, e);
 	bool has_lists = is_same && !is_replay && svc->distant.is_answered;
 	bool is_any_cut = has_substitutes(w, e);

@@ -308,6 +308,7 @@ int plan_diff_svc(struct plan_work *w, const struct plan_svc_ent *old, const str
 
 static int svc_gone(struct plan_work *w, const struct plan_svc_ent *old)
 {
+	w->next.svc_gone_ms = w->now_ms;
 	return plan_rest_add(&w->next, &(struct plan_rest){
 					       .kind = REST_SVC,
 					       .idx = old->idx,
@@ -339,6 +340,7 @@ int plan_diff_svcs(struct plan_work *w)
 	for (size_t k = 0; k < w->view->backend_count; k++)
 		w->loser[w->backend_idx[k]] = plan_loser_of(w->view, &w->view->backend[k]);
 	w->loser[0] = (struct plan_loser){0};
+	w->next.svc_gone_ms = old->svc_gone_ms;
 	plan_keep_rows(w);
 	while (!rc && (i < w->routes->entry_count || j < old->svc_count)) {
 		const struct route_entry *e = NULL;

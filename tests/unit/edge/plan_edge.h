@@ -29,6 +29,7 @@ struct edge { /* one edge's view and maps */
 	struct route_backend backend[N];
 	bool has[N];
 	struct model_service service;
+	bool is_removed; /* the service, but not its backends */
 	struct plan_state *s;
 	struct dp_row mem[20000];
 	struct dp_svc svc;
@@ -89,7 +90,7 @@ static inline void see(const struct edge *g, struct route_backend *backend,
 	*ret_view = (struct route_view){.node = g->node,
 					.node_count = N,
 					.service = &g->service,
-					.service_count = 1,
+					.service_count = !g->is_removed,
 					.backend = backend,
 					.back_ms = g->back_ms,
 					.region = "fra"};
@@ -126,7 +127,7 @@ static inline void step(struct edge *g, uint64_t after_ms)
 	g->rows_was = g->rows;
 	memcpy(g->owner_was, g->owner, sizeof(g->owner));
 	memcpy(g->prev_was, g->prev, sizeof(g->prev));
-	g->rows = g->svc.rows;
+	g->rows = g->is_removed ? 0 : g->svc.rows;
 	assert_true(g->rows <= ROWS_MAX);
 	who_is_who(g, who);
 	for (uint32_t i = 0; i < g->rows; i++) {

@@ -264,6 +264,35 @@ static void test_diff_when_back_in_touch_then_own_rows_name_the_other_workers(vo
 	}
 }
 
+static void test_diff_when_a_removed_service_is_restored_then_every_flow_is_found(void **state)
+{
+	static uint32_t home[FLOWS];
+	static struct edge g;
+
+	(void)state;
+	edge_init(&g, 3, 0);
+	g.is_removed = true;
+	step(&g, 0);
+	g.is_removed = false;
+	g.backend[2].backend.weight = 10;
+	step(&g, 1000);
+	assert_int_equal(rows_with_formers(&g),
+			 0); /* it is new, although its backends came first */
+	for (uint32_t f = 0; f < FLOWS; f++)
+		home[f] = owner_of_flow(&g, f);
+	g.backend[2].backend.weight = 100;
+	step(&g, 1000);
+	g.is_removed = true;
+	step(&g, 1000);
+	g.is_removed = false;
+	step(&g, 2000);
+	for (uint32_t f = 0; f < FLOWS; f++)
+		assert_true(is_found(&g, f, home[f]));
+	settle(&g);
+	assert_int_equal(rows_with_formers(&g), 0);
+	plan_state_free(g.s);
+}
+
 static void
 test_workers_when_only_a_drained_backend_is_reached_then_it_is_searched_first(void **state)
 {
@@ -532,6 +561,8 @@ static void test_distant_when_new_flows_start_no_search_then_nobody_is_asked(voi
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(
+			test_diff_when_a_removed_service_is_restored_then_every_flow_is_found),
 		cmocka_unit_test(
 			test_workers_when_a_usable_backend_has_no_rows_then_udp_flows_are_sought),
 		cmocka_unit_test(
