@@ -311,18 +311,12 @@ uint64_t verdict_port_unacknowledged_ms(const struct verdict_port *p)
 static void note_failures(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
 {
 	int failed = t->tally[DP_TALLY_FAILED];
-	/* A firewall that passes only SYNs lets connections take places, but none of them can fail or end. */
-	bool is_ignored = verdict_port_unacknowledged_ms(p) >= DELAYED_ACK_MS &&
-			  now_ms < p->past.requested_ms + REPEAT_MAX_MS &&
-			  !t->sign[DP_SIGN_REPLY] && p->past.replied_ms < p->past.requested_ms;
 
 	if (t->tally[DP_TALLY_SERVED] || failed < 0 ||
 	    t->sign[DP_SIGN_CLOSED] > failed + t->tally[DP_TALLY_MISSED])
 		p->past.failures = 0;
 	else
 		p->past.failures += (uint32_t)failed;
-	if ((p->past.failures || is_ignored) && (t->has_turned_away || t->was_full))
-		p->past.stuck_ms = now_ms;
 	if (t->was_full)
 		p->past.full_ms = now_ms;
 	if (t->has_turned_away)
@@ -383,35 +377,44 @@ static float count_witnesses(struct verdict_port *p, uint16_t opener, float aske
 	return count;
 }
 
-/* A flow that a full port hands over is served elsewhere, and long polls may hold the places. It counts like a refused one
- * soon after a refusal, or after a client has given up at a port that has had no long polls. */
-static bool is_kept_away(const struct verdict_port *p, const struct verdict_traffic *t,
-			 uint64_t now_ms)
+/* A firewall that passes only SYNs lets connections take places, but none of them can fail or end. */
+static bool are_requests_repeated(const struct verdict_port *p, const struct verdict_traffic *t,
+				  uint64_t now_ms)
 {
-	const struct verdict_history *h = p->history;
-	uint64_t lost_ms =
-		MAX(p->past.turned_away_ms, h->longest_wait_ms ? 0 : p->past.abandoned_ms);
-	bool has_lost_client = lost_ms > h->served_ms && now_ms < lost_ms + REPEAT_MAX_MS;
+	bool has_replied = t->sign[DP_SIGN_REPLY] || p->past.replied_ms >= p->past.requested_ms;
 
-	/* Connections that a firewall has blocked keep their places after its repair. */
-	return t->has_turned_away || (t->was_full && has_lost_client && p->fault != FAULT_BLOCKED);
+	return !has_replied && verdict_port_unacknowledged_ms(p) >= DELAYED_ACK_MS &&
+	       now_ms < p->past.requested_ms + REPEAT_MAX_MS;
 }
 
-/* While unserved flows hold the places of a limit, a client that the limit turns away is unserved too. Junk can also hold places,
- * so a connection must have failed, or the latest one must be that of a witness that waits in vain. */
+/* Do unserved flows hold the places of the limit? Junk and long polls can also hold them, so a connection must have failed, or the
+ * latest one must be that of a witness that waits in vain. The witness counts only while the port loses clients: it refuses
+ * them, or they give up although it has had no long polls. */
+static bool are_places_stuck(const struct verdict_port *p, const struct verdict_traffic *t,
+			     uint64_t now_ms)
+{
+	const struct verdict_past *past = &p->past;
+	const struct verdict_history *h = p->history;
+	uint64_t lost_ms = MAX(past->turned_away_ms, h->longest_wait_ms ? 0 : past->abandoned_ms);
+	bool is_overdue = past->witness_opened_ms && now_ms >= past->witness_opened_ms + SUSPECT_MS;
+
+	if (past->failures || are_requests_repeated(p, t, now_ms))
+		return true;
+	return is_overdue && h->waiting_ms && past->replied_ms && lost_ms > h->served_ms &&
+	       now_ms < lost_ms + REPEAT_MAX_MS;
+}
+
+/* While the places are stuck, a flow that the limit refuses or hands over is unserved too. */
 static void count_turned_away(struct verdict_port *p, const struct verdict_traffic *t,
 			      struct verdict_flows *f, uint64_t now_ms)
 {
 	struct verdict_past *past = &p->past;
-	bool is_stuck = past->stuck_ms == now_ms, is_overdue;
 
 	if (t->clients.asked)
 		past->witness_opened_ms = past->is_opener_witness ? now_ms : 0;
 	if (t->clients.served == past->opener)
 		past->witness_opened_ms = 0;
-	is_overdue = past->witness_opened_ms && now_ms >= past->witness_opened_ms + SUSPECT_MS;
-	if (is_stuck || (is_overdue && is_kept_away(p, t, now_ms) && p->history->waiting_ms &&
-			 past->replied_ms)) {
+	if ((t->has_turned_away || t->was_full) && are_places_stuck(p, t, now_ms)) {
 		past->stuck_ms = now_ms;
 		f->counts.asked++;
 		f->witnesses += (float)(past->witness_opened_ms != 0);
