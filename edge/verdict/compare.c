@@ -359,15 +359,6 @@ static bool has_taken_client(const struct verdict_port *p)
 	       p->past.opener == verdict_client_tag(&p->sibling.client);
 }
 
-bool verdict_may_get_other_flows(const struct verdict_port *p)
-{
-	uint64_t selected_ms = p->comparison.selected_ms;
-
-	if (p->sibling.is_selecting || (selected_ms && selected_ms >= p->share.since_ms))
-		return true;
-	return p->is_pinned && !p->share.is_witnessed && p->sibling.share_max < SIBLING_SHARE_CLEAN;
-}
-
 /* A port that has never replied knows its clients only from their handshakes, which junk completes too. But a working
  * application closes those connections. */
 static bool may_have_only_strangers(const struct verdict_port *p)
@@ -376,6 +367,15 @@ static bool may_have_only_strangers(const struct verdict_port *p)
 				  p->past.failures >= FAILED_FLOWS;
 
 	return p->is_pinned && (!p->share.is_witnessed || !has_vouched_client);
+}
+
+bool verdict_may_get_other_flows(const struct verdict_port *p)
+{
+	uint64_t selected_ms = p->comparison.selected_ms;
+
+	if (p->sibling.is_selecting || (selected_ms && selected_ms >= p->share.since_ms))
+		return true;
+	return may_have_only_strangers(p) && p->sibling.share_max < SIBLING_SHARE_CLEAN;
 }
 
 /* Pinned junk reaches no sibling, so it must have gone on while the siblings served. */
