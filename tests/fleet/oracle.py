@@ -110,12 +110,19 @@ class Oracle:
             )
         )
 
+    def _were_all_relays_upgraded(self):
+        nodes = {backend.node.name for backend in self.service.present()}
+        return self.has("place=proxy") and nodes <= set(self.case.mesh.upgraded)
+
     def _is_unexpected(self, problem):
         is_true = problem["id"] == "service_full" and self.has("max-conns=4")
         is_true |= problem["id"] == "no_backend" and self._may_be_forgotten()
         # An upgrade restarts the relay.
         is_true |= "edgeproxy is not running" in problem["text"] and any(
             f"backend {name}/" in problem["text"] for name in self.case.mesh.upgraded
+        )
+        is_true |= (
+            problem["id"] == "no_usable_backend" and self._were_all_relays_upgraded()
         )
         is_excused = any(b.spec in problem["text"] for b in self.misjudged)
         # The same misjudgement can name only the backend's port.
