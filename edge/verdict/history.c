@@ -165,11 +165,17 @@ bool verdict_history_is_imported(const struct verdict_history *h)
 	return 2 * sum.import_asked > sum.asked;
 }
 
-float verdict_history_flows_per_s(const struct verdict_history *h, uint64_t now_ms)
+float verdict_history_asked_since(const struct verdict_history *h, uint64_t since_ms)
 {
 	float asked = 0;
 
-	for (size_t i = 0; i < h->span_count && now_ms - h->span[i].at_ms < VERDICT_RECENT_MS; i++)
+	for (size_t i = 0; i < h->span_count && h->span[i].at_ms > since_ms; i++)
 		asked += h->span[i].counts.asked;
-	return MAX(asked, 0) * 1000 / VERDICT_RECENT_MS;
+	return MAX(asked, 0);
+}
+
+float verdict_history_flows_per_s(const struct verdict_history *h, uint64_t now_ms)
+{
+	return verdict_history_asked_since(h, now_ms - MIN(now_ms, VERDICT_RECENT_MS)) * 1000 /
+	       VERDICT_RECENT_MS;
 }

@@ -114,6 +114,8 @@ float verdict_history_legacy(const struct verdict_history *h, uint64_t now_ms);
 bool verdict_history_is_imported(const struct verdict_history *h); /* most recent flows are */
 /* When a client other than this one was last served. 0: never. */
 uint64_t verdict_history_other_served_ms(const struct verdict_history *h, uint16_t client);
+/* The flows of the spans that began after that time. */
+float verdict_history_asked_since(const struct verdict_history *h, uint64_t since_ms);
 float verdict_history_flows_per_s(const struct verdict_history *h, uint64_t now_ms);
 
 #endif

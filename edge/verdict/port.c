@@ -23,7 +23,7 @@
 /* Waits at a quiet port, in mean gaps between its served flows. */
 #define OVERDUE_GAPS 5u	     /* chance rarely leaves so long without a client */
 #define PAUSE_GAPS 10u	     /* what follows is a new episode */
-#define FLOOD_FACTOR 5	     /* of the usual rate of flows */
+#define FLOOD_FACTOR 3	     /* of the usual rate of flows */
 #define VOTES_MAX 16	     /* so that the sizes of recent requests decide */
 #define DELAYED_ACK_MS 250u  /* Linux acknowledges data within 200 ms */
 #define REPEAT_MAX_MS 30000u /* a client that has not repeated its request by then has left */
@@ -138,7 +138,8 @@ static bool are_strangers_usual(const struct verdict_port *p, uint64_t now_ms)
 	    h->waiting_ms > h->served_ms + PAUSE_GAPS * gap_ms)
 		return false;
 	return now_ms >= MAX(h->served_ms + OVERDUE_GAPS * gap_ms, h->waiting_ms + SERVING_MS) &&
-	       verdict_history_flows_per_s(h, now_ms) * (float)h->gap_ms / 1000 <= FLOOD_FACTOR;
+	       verdict_history_asked_since(h, h->served_ms) * (float)h->gap_ms <=
+		       FLOOD_FACTOR * (float)(now_ms - h->waiting_ms);
 }
 
 static bool is_witness(const struct verdict_port *p, uint16_t client, uint16_t previous,

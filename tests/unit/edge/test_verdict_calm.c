@@ -517,9 +517,39 @@ static void test_pinned_junk_that_ended_before_a_sibling_served_fails_no_new_por
 	assert_true(verdict_is_below_past(&p));
 }
 
+static void test_a_flood_that_replaces_rare_new_clients_rarely_fails_their_backend(void **state)
+{
+	const struct stream rare = {CLIENTS(1, CROWD), .bytes = BYTES},
+			    junk = {STRANGERS(6, CROWD), JUNK};
+	const long runs = 40;
+	long faulty = 0;
+
+	(void)state;
+	for (long seed = 0; seed < runs; seed++) {
+		world_begin("n", false, seed);
+		(void)world_run(25, rare, none);
+		faulty += world_run(20, none, junk).faults != 0;
+	}
+	assert_in_range(faulty, 0, runs / 8);
+}
+
+static void test_a_handshake_does_not_vouch_for_the_long_polls_of_a_pinned_client(void **state)
+{
+	struct verdict_port p = {.is_pinned = true, .share.is_witnessed = true};
+
+	(void)state;
+	assert_true(verdict_may_get_other_flows(&p));
+	p.past.replied_ms = 1;
+	assert_false(verdict_may_get_other_flows(&p));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(
+			test_a_flood_that_replaces_rare_new_clients_rarely_fails_their_backend),
+		cmocka_unit_test(
+			test_a_handshake_does_not_vouch_for_the_long_polls_of_a_pinned_client),
 		cmocka_unit_test(
 			test_pinned_junk_that_ended_before_a_sibling_served_fails_no_new_port),
 		cmocka_unit_test(test_a_short_lull_in_which_only_long_polls_arrive_is_no_fault),
