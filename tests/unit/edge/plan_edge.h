@@ -133,7 +133,10 @@ static inline void step(struct edge *g, uint64_t after_ms)
 	for (uint32_t i = 0; i < g->rows; i++) {
 		const struct dp_row *row = &g->mem[DP_TABLE_OFFSET(g->svc.table) + i];
 
-		assert_true(row->owner < sizes.backends && row->prev < sizes.backends);
+		if (row->owner >= 64 || row->prev >= 64) {
+			fail_msg("row %u names an unknown backend", i);
+			return;
+		}
 		g->owner[i] = who[row->owner];
 		g->prev[i] = who[row->prev];
 		assert_int_not_equal(g->owner[i], 0);
