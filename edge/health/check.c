@@ -18,8 +18,10 @@
 #define JITTER_PCT 10
 #define SIGNALLED_MAX_MS                                                                           \
 	500 /* the interval for a while after a signal, however long it is otherwise */
-#define INTERVAL_MIN_MS 20 /* nothing is checked more often, however fast it changes */
-#define SPREAD_MAX_MS 500  /* over which first probes after a start are spread */
+#define INTERVAL_MIN_MS 20	  /* nothing is checked more often, however fast it changes */
+#define SPREAD_MAX_MS 500	  /* over which first probes after a start are spread */
+#define RELAPSE_NS 15000000000u	  /* between two stalls */
+#define UNSTALLED_NS 10000000000u /* without a timeout, before repeated stalls count as over */
 
 struct check_shared { /* by all checks with an equal specification */
 	struct model_check spec;
@@ -42,6 +44,11 @@ struct check {
 	struct check_probe *probe;
 	bool is_last_look; /* its time is over: once more */
 	uint64_t fast_until_ns;
+	struct check_stall {
+		uint64_t at_ns;	 /* of the latest timeout that left the check failing; 0 = none */
+		bool has_passed; /* since then */
+		bool is_repeated;
+	} stall;
 	bool is_signalled;	     /* no result since check_signal() */
 	bool owes_text;		     /* no callback since check_ask_for_text() */
 	uint64_t no_result_since_ns; /* 0: the last probe had a result */
@@ -176,6 +183,21 @@ static bool note_warning(struct check *c, enum check_verdict verdict)
 	return true;
 }
 
+/* An application that stalls repeatedly passes its check between the stalls, but would lose clients in each. */
+static void note_stall(struct check_stall *s, uint64_t now_ns)
+{
+	bool is_recent = s->at_ns && now_ns < s->at_ns + RELAPSE_NS;
+
+	*s = (struct check_stall){.at_ns = now_ns,
+				  .is_repeated = is_recent && (s->has_passed || s->is_repeated)};
+}
+
+static bool is_between_stalls(const struct check *c)
+{
+	return c->stall.is_repeated && uv_hrtime() < c->stall.at_ns + UNSTALLED_NS &&
+	       c->shared->spec.rise > 1 && !c->of.is_for_peer;
+}
+
 static void result(struct check *c, enum check_verdict verdict)
 {
 	bool is_ok = verdict != CHECK_BAD, is_changed = false;
@@ -184,6 +206,11 @@ static void result(struct check *c, enum check_verdict verdict)
 	struct check_result r = {.is_first = c->is_signalled};
 
 	c->is_signalled = false;
+	c->stall.has_passed |= is_ok;
+	if (is_ok && c->state == MODEL_HEALTH_FAILING && is_between_stalls(c)) {
+		schedule(c);
+		return;
+	}
 	c->run = seen == c->state ? 0 : c->run + 1;
 	/* What was never known needs no run of results to become known. */
 	if (r.is_first || (c->run > 0 && (c->run >= needed || c->state == MODEL_HEALTH_UNKNOWN))) {
@@ -194,6 +221,8 @@ static void result(struct check *c, enum check_verdict verdict)
 	} else if (is_ok && c->state == MODEL_HEALTH_PASSING) {
 		is_changed = note_warning(c, verdict);
 	}
+	if (!is_ok && c->look.is_timeout && c->state == MODEL_HEALTH_FAILING)
+		note_stall(&c->stall, uv_hrtime());
 	schedule(c);
 	if (!is_changed && !(c->owes_text && seen == c->state))
 		return;

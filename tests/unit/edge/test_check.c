@@ -371,6 +371,8 @@ static void test_state_when_results_vary_then_changes_after_rise_and_fall(void *
 		{"rises after 2", "r", ",rise=2", MODEL_HEALTH_FAILING, 2, MODEL_HEALTH_PASSING},
 		{"one bad one between", "rwr", ",rise=2", MODEL_HEALTH_FAILING, 4,
 		 MODEL_HEALTH_PASSING},
+		{"rises at once after one stall", "ssr", ",rise=2", MODEL_HEALTH_FAILING, 4,
+		 MODEL_HEALTH_PASSING},
 		{"after long agreement", "rrrrrw", ",fall=2", MODEL_HEALTH_PASSING, 7,
 		 MODEL_HEALTH_FAILING},
 	};
@@ -390,6 +392,23 @@ static void test_state_when_results_vary_then_changes_after_rise_and_fall(void *
 		if (i + 1 < COUNT(row))
 			assert_int_equal(teardown(state), 0);
 	}
+}
+
+static void test_state_when_timeouts_return_then_passing_only_after_10_s(void **state)
+{
+	uint64_t stalled_ns;
+
+	(void)state;
+	serve_udp("127.0.0.3", "srrssrrssr");
+	start(UDP ",interval=1s,timeout=1s", MODEL_HEALTH_FAILING);
+	until_calls(2);
+	assert_int_equal(bed.last.state, MODEL_HEALTH_FAILING);
+	until_requests(10);
+	stalled_ns = uv_hrtime();
+	assert_int_equal(bed.calls, 2);
+	until_calls(3);
+	assert_int_equal(bed.last.state, MODEL_HEALTH_PASSING);
+	assert_in_range((uv_hrtime() - stalled_ns) / 1000000, 8000, 12000);
 }
 
 static void test_state_when_it_agrees_then_no_callback(void **state)
@@ -583,6 +602,7 @@ int main(void)
 		BED(test_check_when_none_then_passing_at_once_and_once),
 		BED(test_check_when_port_is_given_then_that_one),
 		BED(test_state_when_results_vary_then_changes_after_rise_and_fall),
+		BED(test_state_when_timeouts_return_then_passing_only_after_10_s),
 		BED(test_state_when_it_agrees_then_no_callback),
 		BED(test_interval_when_results_disagree_then_a_fifth_with_jitter),
 		BED(test_timeout_when_backend_is_busy_then_ignored),
