@@ -137,6 +137,9 @@ static bool are_strangers_usual(const struct verdict_port *p, uint64_t now_ms)
 	if (p->past.newcomers < VISITORS * (p->past.returns + 1) || !h->waiting_ms ||
 	    h->waiting_ms > h->served_ms + PAUSE_GAPS * gap_ms)
 		return false;
+	/* One socket serves old and new UDP flows, and an ejection would move the old ones. */
+	if (p->l4_proto == IPPROTO_UDP && p->past.replied_ms > h->waiting_ms + SERVING_MS)
+		return false;
 	return now_ms >= MAX(h->served_ms + OVERDUE_GAPS * gap_ms, h->waiting_ms + SERVING_MS) &&
 	       verdict_history_asked_since(h, h->served_ms) * (float)h->gap_ms <=
 		       FLOOD_FACTOR * (float)(now_ms - h->waiting_ms);

@@ -533,6 +533,20 @@ static void test_a_flood_that_replaces_rare_new_clients_rarely_fails_their_backe
 	assert_in_range(faulty, 0, runs / 8);
 }
 
+static void test_slow_junk_fails_no_quiet_udp_port_that_answers_its_old_flows(void **state)
+{
+	const struct stream rare = {CLIENTS(1, CROWD), .bytes = BYTES},
+			    junk = {STRANGERS(2, CROWD), JUNK};
+
+	(void)state;
+	for (long seed = 0; seed < seeds(); seed++) {
+		world_begin("n", false, seed);
+		(void)world_run(25, rare, none);
+		world.has_chatter = true;
+		assert_int_equal(world_run(20, none, junk).faults, 0);
+	}
+}
+
 static void test_a_handshake_does_not_vouch_for_the_long_polls_of_a_pinned_client(void **state)
 {
 	struct verdict_port p = {.is_pinned = true, .share.is_witnessed = true};
@@ -546,6 +560,7 @@ static void test_a_handshake_does_not_vouch_for_the_long_polls_of_a_pinned_clien
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_slow_junk_fails_no_quiet_udp_port_that_answers_its_old_flows),
 		cmocka_unit_test(
 			test_a_flood_that_replaces_rare_new_clients_rarely_fails_their_backend),
 		cmocka_unit_test(
