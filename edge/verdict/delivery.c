@@ -143,6 +143,26 @@ static void watch_request(struct verdict_delivery *d, const struct verdict_port 
 	}
 }
 
+/* A firewall has dropped the reply before it left, so its size is unknown and the client is not at fault. */
+static bool is_unsent(const struct dp_look *look)
+{
+	return look->undelivered && look->in_flight <= 1;
+}
+
+/* A kernel puts its ACK on the reply that it tries to send. If that is dropped, the requests of old connections seem not to arrive. */
+static void explain_missing_ack(struct verdict_delivery *d, const struct verdict_port *p,
+				const struct verdict_samples *s, struct verdict_traffic *t,
+				uint64_t now_ms)
+{
+	struct dp_look look;
+
+	if (!s->requested.port || !verdict_port_unacknowledged_ms(p) ||
+	    now_ms < d->unacked_ms + s->pause_ms)
+		return;
+	d->unacked_ms = now_ms;
+	t->has_unsent_reply = s->look(s->arg, &s->requested, &look) && is_unsent(&look);
+}
+
 /* Losses may have begun so long before a sample shows one. */
 static uint32_t unseen_ms(const struct verdict_samples *s)
 {
@@ -176,6 +196,7 @@ static void take_samples(struct verdict_delivery *d, const struct verdict_port *
 		d->replied_ms = now_ms;
 	d->has_opened |= t->sign[DP_SIGN_OPENED] != 0;
 	watch_request(d, p, s, now_ms);
+	explain_missing_ack(d, p, s, t, now_ms);
 }
 
 static void note_lost_reply(struct verdict_delivery *d, struct verdict_port *p,
@@ -228,10 +249,9 @@ static void blame_tunnel(struct verdict_delivery *d, struct verdict_port *p, uin
 		d->narrowing[DP_WAY_REPLY].run = (struct verdict_run){0};
 }
 
-/* A firewall has dropped the reply before it left, so its size is unknown and the client is not at fault. */
 static bool is_dropped_here(const struct verdict_watch *w, enum dp_way way)
 {
-	return way == DP_WAY_REPLY && w->first.in_flight <= 1;
+	return way == DP_WAY_REPLY && is_unsent(&w->first);
 }
 
 /* Estimates the largest segment in flight. One write fills every segment but the last, so it fills them to half on average. */

@@ -41,6 +41,7 @@ struct verdict_delivery {
 	size_t count;
 	uint64_t replied_ms, requested_ms; /* when the latest watch of each kind began */
 	bool has_opened;		   /* a connection, since the latest watch of a request */
+	uint64_t unacked_ms;		   /* of the latest look at a request without an ACK */
 	uint64_t lost_ms;		   /* when a reply was last lost */
 	uint64_t narrowed_ms;		   /* the latest of verdict_samples */
 	uint64_t hold_until_ms;

@@ -240,15 +240,19 @@ bool verdict_note_unreachable(struct verdict_port *p, uint64_t now_ms)
 /* Why a UDP port that gets requests has no replies. */
 static enum fault unreplied(const struct verdict_port *p, const struct verdict_exam *x)
 {
-	float due = (float)udp_requests(p, x) * (p->share.shortfall ? p->share.expected : 1);
+	/* The answers to probes have come back, so they are no evidence of a loss. */
+	float answered = x->is_answer_due ? (float)p->round.sign[DP_SIGN_PROBE_ANSWERED] : 0;
+	float sent = (float)(x->udp_sent + x->send_errors) - answered;
+	float due = ((float)udp_requests(p, x) - answered) *
+		    (p->share.shortfall ? p->share.expected : 1);
 	/* The requests may all be long polls, so they overrule only the shared counters of a host. */
 	bool is_inconclusive =
 		x->is_guest ? due < 2 || p->share.may_have_polls : !udp_requests(p, x);
 
 	if (x->socket != VERDICT_SOCKET_FOUND || is_forwarded(p, x))
 		return FAULT_SILENT;
-	if (has_send_errors(p, x) || (x->is_guest && due > 0 && !p->round.sign[DP_SIGN_REPLY] &&
-				      2 * (float)(x->udp_sent + x->send_errors) >= due))
+	if (has_send_errors(p, x) ||
+	    (x->is_guest && due > 0 && !p->round.sign[DP_SIGN_REPLY] && 2 * sent >= due))
 		return FAULT_REPLY_LOST;
 	if (is_inconclusive && p->share.shortfall && p->past.stop_ms > p->share.since_ms &&
 	    p->past.stop == FAULT_REPLY_LOST)
@@ -444,15 +448,11 @@ static bool has_proven_shortfall(const struct verdict_port *p, const struct verd
 	       (verdict_is_below_past(p) && (s->served || !is_check_answered(p, x)));
 }
 
-static bool repeats_syn_acks(const struct verdict_port *p)
+/* A kernel that gets only the SYNs repeats its SYN-ACKs, and acknowledges no request. */
+static bool are_requests_ignored(const struct verdict_port *p)
 {
-	return 3 * (float)p->past.repeats >= p->share.asked - p->share.served;
-}
-
-/* The shortfall may also cover flows that were served before the requests stopped arriving. */
-static bool has_stopped_acknowledging(const struct verdict_port *p)
-{
-	return verdict_port_unacknowledged_ms(p) > ACKED_MS;
+	return 3 * (float)p->past.repeats >= p->share.asked - p->share.served ||
+	       verdict_port_unacknowledged_ms(p) > ACKED_MS;
 }
 
 static bool has_probe_vanished(const struct verdict_port *p, const struct verdict_exam *x)
@@ -484,8 +484,7 @@ static enum fault partial_cause(const struct verdict_port *p, const struct verdi
 	if (p->l4_proto == IPPROTO_TCP && x->queued &&
 	    (x->drops || !sign[DP_SIGN_OPENED] || has_accepted_most))
 		return FAULT_PARTIAL;
-	if (p->l4_proto == IPPROTO_TCP &&
-	    (has_lost_probe || repeats_syn_acks(p) || has_stopped_acknowledging(p)))
+	if (p->l4_proto == IPPROTO_TCP && (has_lost_probe || are_requests_ignored(p)))
 		return FAULT_BLOCKED;
 	/* If a known client's probe passes while other SYNs do not, the firewall has an allow list. */
 	if (p->l4_proto == IPPROTO_TCP)
@@ -498,12 +497,6 @@ static enum fault partial_cause(const struct verdict_port *p, const struct verdi
 		return x->filtered || has_got_nothing(x) ? FAULT_BLOCKED : FAULT_PARTIAL;
 	return has_lost_probe && !(x->is_answer_due && x->has_arrived) ? FAULT_BLOCKED
 								       : FAULT_PARTIAL;
-}
-
-/* A kernel that gets only the SYNs repeats its SYN-ACKs, and acknowledges no request. */
-static bool are_requests_ignored(const struct verdict_port *p)
-{
-	return repeats_syn_acks(p) || p->past.requested_ms > p->past.acked_ms + ACKED_MS;
 }
 
 static bool has_own_counters(const struct verdict_port *p, const struct verdict_exam *x)
@@ -577,16 +570,20 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 		return FAULT_NONE;
 	if (has_own_counters(p, x) && !udp_requests(p, x))
 		return p->share.served ? FAULT_NONE : udp_stop(p, x) ?: earlier;
+	if (p->past.unsent_ms > p->share.since_ms)
+		return FAULT_UNDELIVERED;
 	/* Whatever stops all SYNs or requests also stops the acknowledgments of the last replies. */
-	if (explain_shortfall(p, p->past.lost_reply_ms) && !has_stopped_acknowledging(p) &&
+	if (explain_shortfall(p, p->past.lost_reply_ms) && !are_requests_ignored(p) &&
 	    !(has_accepted_none && has_probe_vanished(p, x)))
 		return FAULT_UNDELIVERED;
 	if (explain_shortfall(p, p->past.lost_request_ms))
 		return FAULT_BLOCKED;
 	if (p->share.served)
 		return partial_cause(p, x);
+	if (x->is_selective && !blocks_usual_clients(p, x))
+		return FAULT_NONE;
 	if (x->is_selective)
-		return blocks_usual_clients(p, x) ? FAULT_BLOCKED : FAULT_NONE;
+		return has_got_all(p, x) ? FAULT_PARTIAL : FAULT_BLOCKED;
 	if (p->l4_proto == IPPROTO_UDP && earlier &&
 	    !(earlier == FAULT_BLOCKED && has_got_all(p, x)))
 		return earlier;
@@ -594,7 +591,10 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 		return x->is_guest && has_got_nothing(x) ? FAULT_BLOCKED : unreplied(p, x);
 	if (MAX(p->past.accepted_ms, p->past.stuck_ms) < p->share.since_ms || has_accepted_none)
 		return FAULT_NONE;
-	return are_requests_ignored(p) ? FAULT_BLOCKED : FAULT_MUTE;
+	/* No flow has been served, so even a single request without an ACK counts. */
+	if (are_requests_ignored(p) || p->past.requested_ms > p->past.acked_ms + ACKED_MS)
+		return FAULT_BLOCKED;
+	return FAULT_MUTE;
 }
 
 /* If the siblings may have all the short requests, only a client that gives up shows a fault. */

@@ -485,6 +485,8 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 		p->past.repeats = 0;
 	else if (t->sign[DP_SIGN_ACCEPTED] > t->sign[DP_SIGN_OPENED])
 		p->past.repeats += t->sign[DP_SIGN_ACCEPTED] - t->sign[DP_SIGN_OPENED];
+	if (t->has_unsent_reply)
+		p->past.unsent_ms = now_ms;
 	note_loss(p->past.lost_request_ms, t->lost_request_ms);
 	note_loss(p->past.lost_reply_ms, t->lost_reply_ms);
 	note_failures(p, t, now_ms);

@@ -37,6 +37,7 @@ struct verdict_traffic {
 	bool was_full;	      /* for a new flow, which a sibling may have taken */
 	/* When a connection that has just shown such a loss was sampled (delivery.h). */
 	uint64_t lost_request_ms, lost_reply_ms;
+	bool has_unsent_reply; /* a firewall keeps a reply from leaving, together with its ACK */
 };
 
 /* The result of one examination. */
@@ -70,6 +71,7 @@ struct verdict_port {
 		uint64_t answered_ms;
 		uint64_t acked_ms;   /* its kernel has responded to a segment other than a SYN */
 		uint64_t unacked_ms; /* the first request after that */
+		uint64_t unsent_ms;  /* see verdict_traffic.has_unsent_reply */
 		uint64_t requested_ms, refused_ms, abandoned_ms, full_ms, turned_away_ms;
 		uint64_t unreachable_ms; /* the kernel has found no way for a request */
 		uint64_t forwarded_ms;	 /* of the latest finding with is_forwarded */

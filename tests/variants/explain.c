@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Linked with --wrap=verdict_examine, this file makes edged log the facts of each examination if LAB_EXPLAIN is set.
  * The fleet trial prints these lines for a failed case. */
+#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -54,6 +55,25 @@ static void put_share(FILE *out, const struct verdict_share *s)
 	PUT(s, has_one_client);
 }
 
+/* Prints how many seconds ago an event was, unless it never was. */
+#define PUT_AGE(name, at_ms) put(out, name, (at_ms) ? (double)(now_ms - (at_ms) + 1) / 1000 : 0)
+
+/* These times decide which hop a shortfall of TCP flows is blamed on. */
+static void put_ages(FILE *out, const struct verdict_port *p, uint64_t now_ms)
+{
+	fputs(" | ages", out);
+	PUT_AGE("shortfall", p->share.since_ms);
+	PUT_AGE("prompt", p->history->prompt_ms);
+	PUT_AGE("requested", p->past.requested_ms);
+	PUT_AGE("acked", p->past.acked_ms);
+	PUT_AGE("unacked", p->past.unacked_ms);
+	PUT_AGE("lost_reply", p->past.lost_reply_ms[0]);
+	PUT_AGE("lost_reply", p->past.lost_reply_ms[1]);
+	PUT_AGE("unsent", p->past.unsent_ms);
+	PUT_AGE("lost_request", p->past.lost_request_ms[0]);
+	PUT(&p->past, repeats);
+}
+
 struct verdict_finding wrap_examine(const struct verdict_port *p, const struct verdict_exam *x,
 				    uint64_t now_ms)
 {
@@ -71,6 +91,8 @@ struct verdict_finding wrap_examine(const struct verdict_port *p, const struct v
 	PUT(&found, is_shortfall);
 	put_exam(out, p, x);
 	put_share(out, &p->share);
+	if (found.is_shortfall && p->l4_proto == IPPROTO_TCP)
+		put_ages(out, p, now_ms);
 	fputs(" | siblings", out);
 	PUT(&p->sibling, count);
 	PUT(&p->sibling, share_count);

@@ -50,6 +50,8 @@ static struct {
 	unsigned looks, unserved;
 	bool is_request_uncounted;
 	bool is_full; /* a limit turns a client away in each tick */
+	/* Its client repeats a request in each tick. Port 0: there is no such connection. */
+	struct verdict_connection repeating;
 } w;
 
 static struct ip_addr address(unsigned client)
@@ -142,6 +144,11 @@ static unsigned play(unsigned duration_ms, struct stream first, struct stream se
 
 			if (s.every_ms && ms % s.every_ms == 0)
 				open_connection(s, &t, &samples);
+		}
+		if (w.repeating.port) {
+			t.sign[DP_SIGN_REQUEST]++;
+			t.asked = w.repeating.client;
+			samples.requested = w.repeating;
 		}
 		t.sign[DP_SIGN_PROBE_SENT] = t.sign[DP_SIGN_PROBE_ANSWERED] = w.exam_end_ms != 0;
 		w.unserved += verdict_delivery_step(&w.delivery, &w.port, &samples, &t, w.now_ms);
@@ -423,6 +430,26 @@ static void test_lost_segments_that_hold_all_places_are_a_fault_until_one_passes
 		}
 }
 
+static void test_the_socket_tells_why_old_connections_get_no_ack(void **state)
+{
+	(void)state;
+	for (int is_reply_lost = 0; is_reply_lost < 2; is_reply_lost++) {
+		begin(250);
+		w.port.sibling = (struct verdict_sibling){.is_serving = true,
+							  .has_serving_peer = true,
+							  .count = 1,
+							  .share_count = 1,
+							  .share_sum = 1,
+							  .share_max = 1,
+							  .peer_share_max = 1};
+		w.is_full = true;
+		w.repeating = (struct verdict_connection){address(USUAL), 0, 80};
+		w.socket[0].fate = is_reply_lost ? LOSES_REPLY : LOSES_REQUEST;
+		play_clients(8000, ARRIVES, 0);
+		assert_int_equal(w.port.fault, is_reply_lost ? FAULT_UNDELIVERED : FAULT_BLOCKED);
+	}
+}
+
 static void test_lost_replies_do_not_explain_a_limit_that_later_flows_have_reached(void **state)
 {
 	(void)state;
@@ -522,6 +549,7 @@ int main(void)
 			test_lost_segments_that_hold_all_places_are_a_fault_until_one_passes),
 		cmocka_unit_test(
 			test_lost_replies_do_not_explain_a_limit_that_later_flows_have_reached),
+		cmocka_unit_test(test_the_socket_tells_why_old_connections_get_no_ack),
 		cmocka_unit_test(test_lost_small_writes_do_not_add_up_to_a_large_segment),
 		cmocka_unit_test(test_replies_that_a_narrow_tunnel_has_lost_are_no_fault),
 		cmocka_unit_test(test_old_connections_do_not_take_the_samples_of_requests),

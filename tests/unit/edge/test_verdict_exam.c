@@ -202,6 +202,10 @@ static void test_a_lost_reply_does_not_name_the_hop_while_no_syn_arrives(void **
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_BLOCKED);
 	port.round.sign[DP_SIGN_ACCEPTED] = 15;
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_UNDELIVERED);
+
+	/* The SYNs arrive, but the kernel gets no ACK for its SYN-ACKs. */
+	port.past.repeats = (uint32_t)port.share.asked;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_BLOCKED);
 }
 
 static void test_a_queue_explains_ignored_syns_only_if_it_overflows(void **state)
@@ -473,6 +477,41 @@ static void test_a_firewall_that_blocks_several_usual_clients_is_no_allow_list(v
 	}
 }
 
+static void test_a_container_that_gets_all_probes_has_no_firewall(void **state)
+{
+	struct verdict_exam exam = {SELECTIVE_GUEST, .is_answer_due = true,
+				    .admits_no_client = true, .udp_received = 4, .udp_sent = 1};
+
+	(void)state;
+	begin_shortfall(UDP);
+	port.share.served = 0;
+	port.round = (struct verdict_round){.sign[DP_SIGN_PROBE_SENT] = 4,
+					    .sign[DP_SIGN_PROBE_ANSWERED] = 1};
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
+	exam.udp_received = 3;
+	exam.filtered = 1;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_BLOCKED);
+}
+
+static void test_the_answer_to_a_probe_is_no_lost_reply(void **state)
+{
+	struct verdict_exam exam = {FOUND, .is_guest = true, .is_answer_due = true,
+				    .udp_received = 2, .udp_sent = 1};
+
+	(void)state;
+	begin_shortfall(UDP);
+	port.share.served = 0;
+	port.sibling.is_serving = port.sibling.has_serving_peer = true;
+	port.sibling.count = port.sibling.share_count = 1;
+	port.sibling.share_sum = port.sibling.share_max = port.sibling.peer_share_max = 1;
+	port.round = (struct verdict_round){.sign[DP_SIGN_PROBE_SENT] = 1,
+					    .sign[DP_SIGN_PROBE_ANSWERED] = 1};
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_MUTE);
+	port.round.sign[DP_SIGN_REQUEST] = 1;
+	exam.udp_sent = 2;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_REPLY_LOST);
+}
+
 static void test_an_answer_to_another_address_does_not_overrule_the_clients(void **state)
 {
 	struct verdict_exam exam = {SELECTIVE_GUEST, .is_answer_due = true};
@@ -660,6 +699,8 @@ int main(void)
 			test_an_heir_behind_such_a_rule_is_left_although_its_probes_are_lost),
 		cmocka_unit_test(
 			test_a_firewall_that_blocks_several_usual_clients_is_no_allow_list),
+		cmocka_unit_test(test_a_container_that_gets_all_probes_has_no_firewall),
+		cmocka_unit_test(test_the_answer_to_a_probe_is_no_lost_reply),
 		cmocka_unit_test(test_an_answer_to_another_address_does_not_overrule_the_clients),
 		cmocka_unit_test(test_the_heir_of_pinned_clients_is_overloaded_only_with_a_queue),
 		cmocka_unit_test(
