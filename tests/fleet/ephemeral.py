@@ -4,6 +4,7 @@
 import collections
 import contextlib
 import ipaddress
+import math
 import sqlite3
 import time
 
@@ -99,8 +100,9 @@ def _upgrade(lab, node):
     relayed = [b for b in _backends(lab, node) if b.service.has("place=proxy")]
     began = time.monotonic()
     lab.mesh.lab(f"upgrade {node}")
-    lab.mesh.upgraded.append(node)
+    lab.mesh.upgraded[node] = math.inf
     _await_backends(lab, node)
+    lab.mesh.upgraded[node] = time.monotonic()
     for backend in relayed:
         for periods in backend.ending, backend.service.outages:
             periods.append([began, time.monotonic()])

@@ -92,7 +92,7 @@ class Mesh:
         last = [n for n in self.nodes if n.name != WORKER or not has_ephemeral][-1]
         old = {"none": "", "first": EDGE, "last": last.name}[layout["old"]]
         self.old = (os.environ.get("LAB_OLD") or old).split()
-        self.upgraded = []  # Those of them that no longer run the last release.
+        self.upgraded = {}  # When each of them was back after an upgrade.
         self.ephemeral = [n for n in self.new_nodes() if has_ephemeral and n.i > 1]
         self.clusters = []  # the nodes that run edgekube
         self.timers = os.environ.get("LAB_TIMERS") or preset.timers

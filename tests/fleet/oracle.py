@@ -110,20 +110,29 @@ class Oracle:
             )
         )
 
-    def _were_all_relays_upgraded(self):
+    def _shows_relay_restart(self, problem, moment):
+        """An upgrade restarts the relay of its node."""
+        upgraded = self.case.mesh.upgraded
+        recent = {name for name, ended in upgraded.items() if moment < ended + NOTICE_S}
+        if "edgeproxy is not running" in problem["text"]:
+            return any(f"backend {name}/" in problem["text"] for name in recent)
         nodes = {backend.node.name for backend in self.service.present()}
-        return self.has("place=proxy") and nodes <= set(self.case.mesh.upgraded)
+        are_all_relays = self.has("place=proxy") and nodes <= set(upgraded)
+        is_outage = problem["id"] == "no_usable_backend"
+        return is_outage and are_all_relays and bool(nodes & recent)
+
+    def _samples(self, since, until):
+        for sample in self.case.lab.observer.since(since, until):
+            problems = [
+                problem
+                for problem in sample.problems
+                if not self._shows_relay_restart(problem, sample.time)
+            ]
+            yield sample._replace(problems=problems)
 
     def _is_unexpected(self, problem):
         is_true = problem["id"] == "service_full" and self.has("max-conns=4")
         is_true |= problem["id"] == "no_backend" and self._may_be_forgotten()
-        # An upgrade restarts the relay.
-        is_true |= "edgeproxy is not running" in problem["text"] and any(
-            f"backend {name}/" in problem["text"] for name in self.case.mesh.upgraded
-        )
-        is_true |= (
-            problem["id"] == "no_usable_backend" and self._were_all_relays_upgraded()
-        )
         is_excused = any(b.spec in problem["text"] for b in self.misjudged)
         # The same misjudgement can name only the backend's port.
         is_excused |= problem["id"] == "clients_unserved" and any(
@@ -321,7 +330,7 @@ class Oracle:
         # An edge that reaches no worker gives up the VIPs that it holds.
         if self.has(f"{EDGE_CUTS} announce=layer2|floating"):
             hops.add("edge")
-        samples = case.lab.observer.since(case.began, case.repaired)
+        samples = self._samples(case.began, case.repaired)
         if hops and not self.is_old:
             yield from describe(
                 [s for s in samples if s.node.name not in case.mesh.old],
@@ -335,8 +344,7 @@ class Oracle:
         if case.fault.script or not until:
             return
         if self.is_harmless and not self._hops() and not case.fault.hops:
-            samples = case.lab.observer.since(case.began, until)
-            yield from describe(samples, self._is_unexpected)
+            yield from describe(self._samples(case.began, until), self._is_unexpected)
         for backend in set(self.working) - set(self.misjudged):
             # An upgrade restarts the relay, which refuses its clients meanwhile.
             if self.has("place=proxy") and backend.node.name in case.mesh.upgraded:
