@@ -625,8 +625,9 @@ struct verdict_finding verdict_examine(const struct verdict_port *p, const struc
 
 	found.is_diverted =
 		found.fault && x->socket == VERDICT_SOCKET_FOUND && is_diverted(p, x, now_ms);
-	is_by_kernel =
-		found.is_certain || found.is_diverted || (x->route && found.fault == x->route);
+	is_by_kernel = found.is_certain || found.is_diverted ||
+		       (x->route && found.fault == x->route) ||
+		       (p->proof.stalled_ms && found.fault == FAULT_STALLED);
 	/* Where only some packets are lost, a probe passes or fails by chance. */
 	if (is_partial && !is_by_kernel && !fault_is_refusal(p->fault))
 		found = UNDECIDED;

@@ -301,9 +301,10 @@ static void convict_by_exam(struct verdict_port *p, struct verdict_finding found
 						  .share = RELAPSE_SHARE * expected,
 						  .expected = expected,
 						  .is_by_past = true};
-		found.needs_clients = true;
-	} else if (p->proof.stalled_ms) {
+	}
+	if (p->proof.stalled_ms) {
 		p->proof.stalled_ms = now_ms;
+		found.needs_clients |= may_be_stall(found.fault);
 	}
 	verdict_port_convict(p, found, now_ms);
 }

@@ -614,6 +614,27 @@ static void test_only_an_unserved_flow_fails_a_trial_amid_a_hosts_send_errors(vo
 	}
 }
 
+/* The application greets even the clients that have left its queue, so its share shows no loss. */
+static void test_a_stalled_queue_prolongs_the_fault_of_repeated_stalls(void **state)
+{
+	const struct scene stall = {.traits = GREETS | QUIET | ACCEPTS | ANSWERS_PROBES,
+				    .exam = {FOUND, QUEUED}};
+
+	(void)state;
+	begin(GREETS);
+	for (int round = 0; round < 6; round++) {
+		for (unsigned ms = 0; ms < 5000; ms += STEP_MS)
+			step(&stall, true);
+		assert_int_equal(port.fault, FAULT_STALLED);
+		verdict_port_observe(&port, &(struct verdict_traffic){.tally[DP_TALLY_SERVED] = 30},
+				     now_ms);
+		exam_end_ms = 0;
+		for (int i = 0; i < 8; i++)
+			serve(GREETS);
+		assert_int_equal(port.fault, round ? FAULT_STALLED : FAULT_NONE);
+	}
+}
+
 static void test_an_unfinished_handshake_and_a_late_reply_end_no_stall(void **state)
 {
 	struct verdict_exam x = {FOUND, .queued_before = 88, .queued = 94};
@@ -709,6 +730,7 @@ int main(void)
 		cmocka_unit_test(
 			test_an_allow_list_explains_the_shortfall_after_its_strangers_have_left),
 		cmocka_unit_test(test_only_an_unserved_flow_fails_a_trial_amid_a_hosts_send_errors),
+		cmocka_unit_test(test_a_stalled_queue_prolongs_the_fault_of_repeated_stalls),
 		cmocka_unit_test(test_an_unfinished_handshake_and_a_late_reply_end_no_stall),
 		cmocka_unit_test(
 			test_a_check_without_acknowledgements_shows_a_firewall_unless_the_queue_is_full),
