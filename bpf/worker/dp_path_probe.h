@@ -27,6 +27,7 @@
 #include "bpf/worker/dp_signal.h"
 
 #define DP_PATH_PROBE_KEEP_S 70 /* Linux repeats a SYN-ACK for 63 s, if the probe's reset is lost */
+#define DP_PATH_PROBE_DUE_S 1	/* a later SYN-ACK is such a repetition */
 
 struct dp_path_probe_note {
 	__u32 slot;
@@ -147,6 +148,9 @@ __noinline int dp_path_probe_back(struct __sk_buff *skb, __u32 is_bridge)
 		return 0;
 	/* The probe has not reached the application's machine, as with a pod that has left its bridge. */
 	if (dp_is_icmp(&w->pkt) && dp_signal_icmp_kind(&w->pkt) == DP_SIGNAL_HOST)
+		return 1;
+	/* A repetition must not count as the answer to a later examination's probe. */
+	if (w->pkt.l4_proto == IPPROTO_TCP && dp_ago_s(note->sent_s) > DP_PATH_PROBE_DUE_S)
 		return 1;
 	dp_outcome_sign(note->slot, w->rev_key.l4_proto, w->rev_key.bport_be,
 			dp_path_probe_is_refusal(&w->pkt) ? DP_SIGN_PROBE_REFUSED
