@@ -74,6 +74,8 @@ static bool look(void *arg, const struct verdict_connection *c, struct dp_look *
 	ret_look->in_flight = fate == LOSES_REPLY ? 0 : 3 * FULL_BYTES;
 	ret_look->attempts = fate == WAITS ? 2 : age_ms / 300;
 	ret_look->acked = fate == TRICKLES ? age_ms : 200;
+	if (w.repeating.port && c->client_port == w.repeating.client_port)
+		ret_look->acked = UINT16_MAX; /* The connection is old. */
 	return true;
 }
 
