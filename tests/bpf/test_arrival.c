@@ -8,23 +8,13 @@
 #include <unistd.h>
 
 #include "edge/health/netns.h"
-#include "edge/maps/path_prober.h"
-#include "tests/lib/bpf_live.h"
+#include "tests/lib/bpf_live_prober.h"
 
 #define PORT 8080
 #define WAIT_MS 5000
 
-static struct path_prober prober;
 static int app[2]; /* IPv4, IPv6 */
 static uint8_t client;
-
-void mapw_set_probe_cookie(struct mapw *m, uint64_t cookie)
-{
-	struct dp_ctl ctl = {.probe_cookie = cookie};
-
-	(void)m;
-	assert_int_equal(bpf_map_update_elem(bf_map(live.b, "dp_ctl"), &(uint32_t){0}, &ctl, 0), 0);
-}
 
 static void set_rules(const char *nat, const char *filter)
 {

@@ -5,8 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "edge/maps/path_prober.h"
-#include "tests/lib/bpf_live.h"
+#include "tests/lib/bpf_live_prober.h"
 
 #define PORT 8080
 #define HEADER_BYTES 200
@@ -19,17 +18,8 @@ static const struct family {
 } families[] = {{4, BF_SVC_HOST4, "10.0.0.5", "192.0.2.12"},
 		{6, BF_SVC_HOST6, "2001:db8:1::5", "2001:db8::12"}};
 static const struct family *f;
-static struct path_prober prober;
 static struct trace_flow connection;
 static int listener, client, server;
-
-void mapw_set_probe_cookie(struct mapw *m, uint64_t cookie)
-{
-	struct dp_ctl ctl = {.probe_cookie = cookie};
-
-	(void)m;
-	assert_int_equal(bpf_map_update_elem(bf_map(live.b, "dp_ctl"), &(uint32_t){0}, &ctl, 0), 0);
-}
 
 static void connect_client(void)
 {

@@ -4,22 +4,11 @@
 #include <netinet/tcp.h>
 #include <unistd.h>
 
-#include "edge/maps/path_prober.h"
-#include "tests/lib/bpf_live.h"
+#include "tests/lib/bpf_live_prober.h"
 
 #define PORT 8080
 #define PAUSE_US 50000
 #define PAUSES_MAX 200
-
-static struct path_prober prober;
-
-void mapw_set_probe_cookie(struct mapw *m, uint64_t cookie)
-{
-	struct dp_ctl ctl = {.probe_cookie = cookie};
-
-	(void)m;
-	assert_int_equal(bpf_map_update_elem(bf_map(live.b, "dp_ctl"), &(uint32_t){0}, &ctl, 0), 0);
-}
 
 static void send_syn(uint16_t sport)
 {

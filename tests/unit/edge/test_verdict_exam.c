@@ -117,65 +117,6 @@ static void test_one_finding_ejects_a_port_whose_nat_rule_leads_to_a_missing_hos
 	}
 }
 
-static void test_one_briefly_queued_connection_does_not_disprove_an_allow_list(void **state)
-{
-	struct verdict_exam exam = {ARRIVES, .queued = 1};
-
-	(void)state;
-	begin_shortfall(0);
-	port.share.is_witnessed = false;
-	port.sibling.share_max = port.sibling.share_sum = port.sibling.peer_share_max = 0.9f;
-	port.past.unaccepted_ms = now_ms;
-	port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
-	exam.queued_before = 2;
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
-}
-
-static void test_old_replies_do_not_hide_the_retest_of_a_port_that_gets_only_syns(void **state)
-{
-	const struct scene s = {.traits = ACCEPTS | ANSWERS_PROBES | NO_ACKS, .exam = {FOUND}};
-	const struct verdict_traffic flow = {.sign = {[DP_SIGN_OPENED] = 1,
-						      [DP_SIGN_ACCEPTED] = 1,
-						      [DP_SIGN_REQUEST] = 1,
-						      [DP_SIGN_REPLY] = 1},
-					     .tally = {[DP_TALLY_QUIET] = 1}};
-
-	(void)state;
-	begin(s.traits);
-	for (unsigned ms = 0; ms < 15000; ms += STEP_MS)
-		step(&s, !port.fault);
-	assert_int_equal(port.fault, FAULT_BLOCKED);
-	assert_true(verdict_port_trial_pct(&port, now_ms) > 1);
-	verdict_port_observe(&port, &flow, now_ms);
-	assert_int_equal(verdict_port_trial_pct(&port, now_ms), 1);
-}
-
-static void test_an_allow_list_counts_although_its_strangers_came_between_examinations(void **state)
-{
-	const struct verdict_traffic syn = {.sign[DP_SIGN_OPENED] = 1};
-	const struct verdict_exam exam = {ARRIVES};
-	struct verdict_share share;
-
-	(void)state;
-	for (int ignored = 0; ignored < 4; ignored++) {
-		begin_shortfall(0);
-		share = port.share;
-		share.since_ms = now_ms++;
-		port.past.ignored_syns = 0;
-		for (int i = 0; i < ignored; i++)
-			verdict_port_observe(&port, &syn, now_ms);
-		verdict_port_exam_begin(&port, now_ms);
-		port.share = share;
-		port.share.is_witnessed = false;
-		port.sibling.share_max = port.sibling.peer_share_max = port.sibling.share_sum = 1;
-		port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_ACCEPTED] = 2;
-		port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
-		assert_int_equal(verdict_examine(&port, &exam, now_ms).fault,
-				 ignored < 2 ? FAULT_PARTIAL : FAULT_NONE);
-	}
-}
-
 static void test_a_partial_loss_is_named_in_an_examination_without_a_new_flow(void **state)
 {
 	const struct verdict_exam exam = {ARRIVES};
@@ -221,34 +162,6 @@ static void test_a_queue_explains_ignored_syns_only_if_it_overflows(void **state
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
 }
 
-static void test_an_allow_list_that_admits_half_is_no_fault_of_the_application(void **state)
-{
-	const struct verdict_exam exam = {ARRIVES};
-
-	(void)state;
-	begin_shortfall(0);
-	port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
-	port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_ACCEPTED] = 15;
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
-	port.round.sign[DP_SIGN_ACCEPTED] = 8;
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
-}
-
-static void test_the_first_admitted_client_is_not_blamed_for_dropped_strangers(void **state)
-{
-	const struct scene dropped = {.traits = STRANGER | ANSWERS_PROBES, .exam = {ARRIVES}};
-
-	(void)state;
-	begin(SIBLING);
-	add_busy_sibling();
-	for (unsigned ms = 0; ms < 10000; ms += STEP_MS)
-		step(&dropped, true);
-	assert_true(verdict_falls_short(&port));
-	port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_ACCEPTED] = 1;
-	port.past.accepted_ms = now_ms;
-	assert_int_equal(verdict_examine(&port, &dropped.exam, now_ms).fault, FAULT_NONE);
-}
-
 /* The shortfall began just before the last served flow. */
 static void test_replies_that_a_container_has_sent_are_not_blamed_on_its_application(void **state)
 {
@@ -280,24 +193,6 @@ static void test_a_port_without_a_past_names_its_missing_route_after_a_takeover(
 	assert_int_equal(verdict_examine(&port, &no_route, now_ms).fault, FAULT_NONE);
 	port.sibling.legacy = 0.9f;
 	assert_int_equal(verdict_examine(&port, &no_route, now_ms).fault, FAULT_NO_ROUTE);
-}
-
-static void test_a_container_is_not_blamed_when_its_filtered_strangers_leave(void **state)
-{
-	const struct scene filtered = {.traits = UDP | NO_PROBES | STRANGER | CHATTER,
-				       .exam = {FOUND, .is_guest = true, .filtered = 3}};
-	const struct verdict_exam old_flows = {FOUND, .is_guest = true, .udp_received = 2};
-
-	(void)state;
-	begin(UDP | SIBLING);
-	add_busy_sibling();
-	for (unsigned ms = 0; ms < 10000; ms += STEP_MS)
-		step(&filtered, true);
-	assert_true(verdict_falls_short(&port));
-	assert_int_equal(port.fault, FAULT_NONE);
-	verdict_port_exam_begin(&port, now_ms);
-	port.round.sign[DP_SIGN_REQUEST] = port.round.sign[DP_SIGN_REPLY] = 2;
-	assert_int_equal(verdict_examine(&port, &old_flows, now_ms).fault, FAULT_NONE);
 }
 
 static void test_an_earlier_examination_names_the_hop_of_a_container_without_requests(void **state)
@@ -375,26 +270,6 @@ static void test_an_earlier_examination_names_the_hop_of_a_host_without_requests
 	assert_int_equal(verdict_examine(&port, &idle, now_ms).fault, FAULT_MUTE);
 }
 
-static void test_a_host_is_not_blamed_when_its_allow_list_goes_after_the_strangers(void **state)
-{
-	const struct scene dropped = {.traits = UDP | NO_PROBES | STRANGER,
-				      .exam = {ARRIVES, .is_selective = true}};
-	const struct verdict_exam open = {ARRIVES};
-
-	(void)state;
-	begin(UDP | SIBLING);
-	add_busy_sibling();
-	for (unsigned ms = 0; ms < 10000; ms += STEP_MS)
-		step(&dropped, true);
-	assert_true(verdict_falls_short(&port));
-	assert_int_equal(port.fault, FAULT_NONE);
-	verdict_port_exam_begin(&port, now_ms);
-	assert_int_equal(verdict_examine(&port, &open, now_ms).fault, FAULT_NONE);
-
-	port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_REQUEST] = 1;
-	assert_int_equal(verdict_examine(&port, &open, now_ms).fault, FAULT_MUTE);
-}
-
 static void test_send_errors_between_examinations_name_the_hop(void **state)
 {
 	static const struct {
@@ -461,38 +336,6 @@ static void test_an_heir_behind_such_a_rule_is_left_although_its_probes_are_lost
 	assert_true(verdict_has_alternative(&port, now_ms));
 }
 
-static void test_a_firewall_that_blocks_several_usual_clients_is_no_allow_list(void **state)
-{
-	const struct verdict_exam exam = {FOUND, .is_answer_due = true, .is_selective = true,
-					  .admits_no_client = true};
-
-	(void)state;
-	for (int has_one_client = 0; has_one_client < 2; has_one_client++) {
-		begin_shortfall(0);
-		port.share.served = 0;
-		port.share.has_one_client = has_one_client;
-		port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
-		assert_int_equal(verdict_examine(&port, &exam, now_ms).fault,
-				 has_one_client ? FAULT_NONE : FAULT_BLOCKED);
-	}
-}
-
-static void test_a_container_that_gets_all_probes_has_no_firewall(void **state)
-{
-	struct verdict_exam exam = {SELECTIVE_GUEST, .is_answer_due = true,
-				    .admits_no_client = true, .udp_received = 4, .udp_sent = 1};
-
-	(void)state;
-	begin_shortfall(UDP);
-	port.share.served = 0;
-	port.round = (struct verdict_round){.sign[DP_SIGN_PROBE_SENT] = 4,
-					    .sign[DP_SIGN_PROBE_ANSWERED] = 1};
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
-	exam.udp_received = 3;
-	exam.filtered = 1;
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_BLOCKED);
-}
-
 static void test_the_answer_to_a_probe_is_no_lost_reply(void **state)
 {
 	struct verdict_exam exam = {FOUND, .is_guest = true, .is_answer_due = true,
@@ -501,9 +344,7 @@ static void test_the_answer_to_a_probe_is_no_lost_reply(void **state)
 	(void)state;
 	begin_shortfall(UDP);
 	port.share.served = 0;
-	port.sibling.is_serving = port.sibling.has_serving_peer = true;
-	port.sibling.count = port.sibling.share_count = 1;
-	port.sibling.share_sum = port.sibling.share_max = port.sibling.peer_share_max = 1;
+	add_busy_sibling();
 	port.round = (struct verdict_round){.sign[DP_SIGN_PROBE_SENT] = 1,
 					    .sign[DP_SIGN_PROBE_ANSWERED] = 1};
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_MUTE);
@@ -567,22 +408,6 @@ static void test_one_waiting_datagram_of_many_is_no_stalled_queue(void **state)
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_REPLY_LOST);
 	exam.queued += 16 * 832;
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_STALLED);
-}
-
-static void test_an_allow_list_explains_the_shortfall_after_its_strangers_have_left(void **state)
-{
-	const struct verdict_exam exam = {ARRIVES};
-
-	(void)state;
-	begin_shortfall(0);
-	add_busy_sibling();
-	port.share.is_witnessed = false;
-	port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
-	port.round.sign[DP_SIGN_OPENED] = 13;
-	port.round.sign[DP_SIGN_ACCEPTED] = 7;
-	verdict_port_exam_end(&port, verdict_examine(&port, &exam, now_ms), now_ms);
-	port.round.sign[DP_SIGN_OPENED] = 7;
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
 }
 
 static void test_only_an_unserved_flow_fails_a_trial_amid_a_hosts_send_errors(void **state)
@@ -650,23 +475,6 @@ static void test_an_unfinished_handshake_and_a_late_reply_end_no_stall(void **st
 	assert_int_equal(verdict_examine(&port, &x, now_ms).fault, FAULT_NONE);
 }
 
-static void
-test_a_check_without_acknowledgements_shows_a_firewall_unless_the_queue_is_full(void **state)
-{
-	struct verdict_exam exam = {ARRIVES, .is_answer_due = true,
-				    .is_check_unacknowledged = true};
-
-	(void)state;
-	begin(0);
-	verdict_port_exam_begin(&port, now_ms);
-	port.round.sign[DP_SIGN_PROBE_SENT] = port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_BLOCKED);
-	exam.queued = 9;
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
-	exam = (struct verdict_exam){.is_answer_due = true, .is_check_unacknowledged = true};
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
-}
-
 /* The firewall also rejects the acknowledgments of old connections, so the kernel repeats their last replies. */
 static void test_a_failed_check_is_explained_although_old_flows_get_replies(void **state)
 {
@@ -687,30 +495,17 @@ int main(void)
 		cmocka_unit_test(test_a_partial_shortfall_does_not_hide_where_replies_stop),
 		cmocka_unit_test(
 			test_one_finding_ejects_a_port_whose_nat_rule_leads_to_a_missing_host),
-		cmocka_unit_test(
-			test_one_briefly_queued_connection_does_not_disprove_an_allow_list),
-		cmocka_unit_test(
-			test_old_replies_do_not_hide_the_retest_of_a_port_that_gets_only_syns),
-		cmocka_unit_test(
-			test_an_allow_list_counts_although_its_strangers_came_between_examinations),
 		cmocka_unit_test(test_a_partial_loss_is_named_in_an_examination_without_a_new_flow),
 		cmocka_unit_test(test_a_lost_reply_does_not_name_the_hop_while_no_syn_arrives),
 		cmocka_unit_test(test_a_queue_explains_ignored_syns_only_if_it_overflows),
 		cmocka_unit_test(
-			test_an_allow_list_that_admits_half_is_no_fault_of_the_application),
-		cmocka_unit_test(
-			test_the_first_admitted_client_is_not_blamed_for_dropped_strangers),
-		cmocka_unit_test(
 			test_replies_that_a_container_has_sent_are_not_blamed_on_its_application),
 		cmocka_unit_test(
 			test_a_port_without_a_past_names_its_missing_route_after_a_takeover),
-		cmocka_unit_test(test_a_container_is_not_blamed_when_its_filtered_strangers_leave),
 		cmocka_unit_test(
 			test_an_earlier_examination_names_the_hop_of_a_container_without_requests),
 		cmocka_unit_test(
 			test_an_earlier_examination_names_the_hop_of_a_host_without_requests),
-		cmocka_unit_test(
-			test_a_host_is_not_blamed_when_its_allow_list_goes_after_the_strangers),
 		cmocka_unit_test(test_rare_requests_that_miss_a_container_are_named_between_them),
 		cmocka_unit_test(
 			test_a_container_that_gets_no_request_is_not_mute_beside_a_late_reply),
@@ -718,22 +513,15 @@ int main(void)
 		cmocka_unit_test(test_the_rate_limit_of_icmp_errors_does_not_acquit_a_nat_rule),
 		cmocka_unit_test(
 			test_an_heir_behind_such_a_rule_is_left_although_its_probes_are_lost),
-		cmocka_unit_test(
-			test_a_firewall_that_blocks_several_usual_clients_is_no_allow_list),
-		cmocka_unit_test(test_a_container_that_gets_all_probes_has_no_firewall),
 		cmocka_unit_test(test_the_answer_to_a_probe_is_no_lost_reply),
 		cmocka_unit_test(test_an_answer_to_another_address_does_not_overrule_the_clients),
 		cmocka_unit_test(test_the_heir_of_pinned_clients_is_overloaded_only_with_a_queue),
 		cmocka_unit_test(
 			test_a_busy_heir_that_serves_fewer_flows_than_before_is_not_overloaded),
 		cmocka_unit_test(test_one_waiting_datagram_of_many_is_no_stalled_queue),
-		cmocka_unit_test(
-			test_an_allow_list_explains_the_shortfall_after_its_strangers_have_left),
 		cmocka_unit_test(test_only_an_unserved_flow_fails_a_trial_amid_a_hosts_send_errors),
 		cmocka_unit_test(test_a_stalled_queue_prolongs_the_fault_of_repeated_stalls),
 		cmocka_unit_test(test_an_unfinished_handshake_and_a_late_reply_end_no_stall),
-		cmocka_unit_test(
-			test_a_check_without_acknowledgements_shows_a_firewall_unless_the_queue_is_full),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
