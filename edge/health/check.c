@@ -12,16 +12,15 @@
 
 #include "edge/base/clock.h"
 #include "edge/health/internal.h"
+#include "edge/model/fault.h"
 #include "gossip/base/hash.h"
 
 #define FAST_DIVISOR 5 /* interval while results disagree with the state */
 #define JITTER_PCT 10
 #define SIGNALLED_MAX_MS                                                                           \
 	500 /* the interval for a while after a signal, however long it is otherwise */
-#define INTERVAL_MIN_MS 20	  /* nothing is checked more often, however fast it changes */
-#define SPREAD_MAX_MS 500	  /* over which first probes after a start are spread */
-#define RELAPSE_NS 15000000000u	  /* between two stalls */
-#define UNSTALLED_NS 10000000000u /* without a timeout, before repeated stalls count as over */
+#define INTERVAL_MIN_MS 20 /* nothing is checked more often, however fast it changes */
+#define SPREAD_MAX_MS 500  /* over which first probes after a start are spread */
 
 struct check_shared { /* by all checks with an equal specification */
 	struct model_check spec;
@@ -186,7 +185,7 @@ static bool note_warning(struct check *c, enum check_verdict verdict)
 /* An application that stalls repeatedly passes its check between the stalls, but would lose clients in each. */
 static void note_stall(struct check_stall *s, uint64_t now_ns)
 {
-	bool is_recent = s->at_ns && now_ns < s->at_ns + RELAPSE_NS;
+	bool is_recent = s->at_ns && now_ns < s->at_ns + FAULT_RELAPSE_MS * 1000000ull;
 
 	*s = (struct check_stall){.at_ns = now_ns,
 				  .is_repeated = is_recent && (s->has_passed || s->is_repeated)};
@@ -194,7 +193,8 @@ static void note_stall(struct check_stall *s, uint64_t now_ns)
 
 static bool is_between_stalls(const struct check *c)
 {
-	return c->stall.is_repeated && uv_hrtime() < c->stall.at_ns + UNSTALLED_NS &&
+	return c->stall.is_repeated &&
+	       uv_hrtime() < c->stall.at_ns + FAULT_UNSTALLED_MS * 1000000ull &&
 	       c->shared->spec.rise > 1 && !c->of.is_for_peer;
 }
 

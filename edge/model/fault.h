@@ -6,6 +6,10 @@
 #include "edge/model/model.h"
 #include "edge/model/problem.h"
 
+/* Health checks and the traffic judge repeated stalls by the same times. */
+#define FAULT_RELAPSE_MS 15000u	  /* from the end of a stall until the next one is found */
+#define FAULT_UNSTALLED_MS 10000u /* without a stall, before repeated ones count as over */
+
 /* Health records carry these numbers, so a new fault goes last. */
 enum fault {
 	FAULT_NONE,

@@ -22,8 +22,6 @@
 #define REMEMBERED_MS 1500u
 #define ACCEPTED_MS 300000u /* then a lower share that no sibling beats is the usual one */
 #define TENTATIVE_MS 40000u /* four times as long whenever the fault returns within that time */
-#define RELAPSE_MS 15000u   /* from the end of a stall until the next one is found */
-#define UNSTALLED_MS 10000u /* without a stall, before repeated ones count as over */
 #define RELAPSE_SHARE 0.4f  /* of its flows are assumed to be served between stalls */
 
 /* The share grows until a client comes, however rare or pinned the clients are. It shrinks while that client waits, so that
@@ -56,7 +54,7 @@ static bool serves_again(const struct verdict_port *p, uint64_t now_ms)
 	const struct verdict_share *s = &p->share;
 
 	if (p->proof.is_narrow ||
-	    (p->proof.stalled_ms && now_ms < p->proof.stalled_ms + UNSTALLED_MS))
+	    (p->proof.stalled_ms && now_ms < p->proof.stalled_ms + FAULT_UNSTALLED_MS))
 		return false;
 	/* Small replies arrive although the large ones are still lost. */
 	if (p->proof.share || p->fault == FAULT_UNDELIVERED)
@@ -281,7 +279,8 @@ static bool may_be_stall(enum fault fault)
 /* Has the application served clients after its last stall, only to stall again? */
 static bool is_relapse(const struct verdict_port *p, struct verdict_finding found, uint64_t now_ms)
 {
-	bool had_stalled = may_be_stall(p->last_fault) && now_ms < p->last_fault_ms + RELAPSE_MS;
+	bool had_stalled =
+		may_be_stall(p->last_fault) && now_ms < p->last_fault_ms + FAULT_RELAPSE_MS;
 	bool is_shown_by_clients =
 		may_be_stall(found.fault) && found.needs_clients && p->share.is_witnessed;
 
