@@ -8,6 +8,9 @@
 
 #include "edge/base/ip.h"
 
+/* A backend on trial asks for this while one of its new flows waits for a reply. */
+#define MODEL_YIELD_WAITING_PCT 99
+
 struct model_comparison {
 	bool is_doubted;   /* its flows go unserved, so its siblings fill in the last group */
 	bool is_faulty;	   /* its traffic shows a fault */

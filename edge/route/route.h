@@ -226,6 +226,7 @@ struct route_choice {
 	uint8_t load_pct;		       /* of its weight, 0 = all of it: edge/route/load.h */
 	uint8_t overflow_pct; /* what its tier passes on of the flows that reach it */
 	uint8_t yield_pct;    /* of its flows go to the next candidate */
+	bool is_paused;	      /* its trial gets no new flows while a client waits */
 	uint32_t kept;	      /* route_yield() sums up its weight here */
 };
 /* One service in one family: the ports that no backend takes a part of, or one part. */

@@ -60,6 +60,8 @@ static const char *role_text(const struct route_view *view, const struct route_c
 {
 	const struct route_backend *b = &view->backend[c->backend_idx];
 
+	if (c->is_paused)
+		return "on trial; gets no new flows while a client waits";
 	if (c->why == ROUTE_FARTHER_TIER && memchr(c->cut_pct, 100, sizeof(c->cut_pct)))
 		return "not used";
 	if (c->why == ROUTE_UNHEALTHY && (b->is_faulty || !b->backend.is_checked))

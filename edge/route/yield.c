@@ -3,6 +3,8 @@
 
 #include <sys/param.h>
 
+#include "bpf/abi/dp_abi.h"
+#include "edge/model/comparison.h"
 #include "edge/route/weights.h"
 
 #define SCALE 100000u /* the resulting weights add up to about this */
@@ -76,7 +78,7 @@ static uint64_t keep(struct route_entry *e, uint64_t flows)
 	return yielded;
 }
 
-void route_yield(const struct route_view *view, struct route_entry *e)
+static void yield_to_candidates(const struct route_view *view, struct route_entry *e)
 {
 	struct route_choice *c, *end = e->choice + e->choice_count;
 	uint32_t first_tier = e->first_tier;
@@ -104,4 +106,35 @@ void route_yield(const struct route_view *view, struct route_entry *e)
 		e->used_count += c->weight > 0;
 		e->weight_sum += c->weight;
 	}
+}
+
+static bool has_waiting_client(const struct route_view *view, const struct route_choice *c)
+{
+	return view->backend[c->backend_idx].yield_pct == MODEL_YIELD_WAITING_PCT;
+}
+
+/* With hash=source, even the smallest share takes all new flows of some clients. */
+static void pause_trials(const struct route_view *view, struct route_entry *e)
+{
+	struct route_choice *c, *end = e->choice + e->choice_count;
+	bool has_other = false;
+
+	for (c = e->choice; c < end; c++)
+		has_other |= c->weight && !c->is_panic && !has_waiting_client(view, c);
+	for (c = e->choice; has_other && c < end; c++) {
+		if (!c->weight || !has_waiting_client(view, c))
+			continue;
+		e->used_count--;
+		e->weight_sum -= c->weight;
+		c->weight = c->yield_pct = 0;
+		c->why = ROUTE_FARTHER_TIER;
+		c->is_paused = true;
+	}
+}
+
+void route_yield(const struct route_view *view, struct route_entry *e)
+{
+	yield_to_candidates(view, e);
+	if (view->service[e->service_idx].hash == DP_HASH_SOURCE)
+		pause_trials(view, e);
 }

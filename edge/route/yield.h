@@ -4,6 +4,7 @@
  * A backend asks for this with route_backend.yield_pct, to be compared or to be tried again with few clients.
  * Its flows go where they would go if it failed. A used backend of the same tier that does not ask is already there to be
  * compared with. The tier therefore yields only if such backends have far less of its weight than is asked for.
+ * With hash=source, a backend on trial gets no rows at all while one of its clients waits.
  */
 #ifndef EDGE_ROUTE_YIELD_H
 #define EDGE_ROUTE_YIELD_H

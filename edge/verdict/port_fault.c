@@ -34,7 +34,7 @@ uint8_t verdict_port_trial_pct(const struct verdict_port *p, uint64_t now_ms)
 		return 0;
 	if (p->history && p->history->asked_ms > p->history->prompt_ms &&
 	    p->history->asked_ms >= MAX(p->trial_ms, now_ms - TRIAL_STEP_MS))
-		return 1;
+		return 100 - MODEL_YIELD_WAITING_PCT;
 	for (uint64_t ms = p->trial_ms + TRIAL_STEP_MS; ms <= now_ms && pct < 100;
 	     ms += TRIAL_STEP_MS)
 		pct *= 3;

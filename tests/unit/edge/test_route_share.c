@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "bpf/abi/dp_abi.h"
 #include "edge/route/contact.h"
 
 #define PER_TIER 10
@@ -377,6 +378,66 @@ static void test_use_text_when_on_trial_then_names_the_trial(void **state)
 	expect_use(&w, 0, "used with 2 % of its weight: trial after a fault, or slow start");
 }
 
+static size_t rows_of(const struct world *w, size_t backend_idx)
+{
+	size_t count = 0;
+	struct route_plan *p;
+
+	assert_int_equal(route_compute(&w->view, &p), 0);
+	assert_int_not_equal(p->entry->row_count, 0);
+	for (uint32_t r = 0; r < p->entry->row_count; r++)
+		count += route_row(p->entry, r) == backend_idx;
+	route_free(p);
+	return count;
+}
+
+static void begin_trial(struct route_backend *b, uint8_t pct)
+{
+	b->is_faulty = true;
+	b->share_pct = pct;
+	b->yield_pct = 100 - pct;
+}
+
+static void test_trial_when_a_pinned_client_waits_then_no_other_flow_follows_it(void **state)
+{
+	static const struct {
+		size_t usable[TIERS];
+		uint8_t hash, pct;
+		bool has_rows;
+	} row[] = {
+		{{2, 0, 0}, DP_HASH_SOURCE, 1, false}, /* beside a sibling */
+		{{1, 1, 0}, DP_HASH_SOURCE, 1, false}, /* before another region */
+		{{1, 0, 0}, DP_HASH_SOURCE, 1, true},  /* as the last backend */
+		{{2, 0, 0}, DP_HASH_SOURCE, 2, true},  {{1, 1, 0}, DP_HASH_SOURCE, 2, true},
+		{{2, 0, 0}, DP_HASH_5TUPLE, 1, true},  {{1, 1, 0}, DP_HASH_5TUPLE, 1, true},
+	};
+	struct world w;
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(row) / sizeof(*row); i++) {
+		build(&w, 0, row[i].usable);
+		w.service.hash = row[i].hash;
+		begin_trial(&w.backend[0], row[i].pct);
+		assert_int_equal(rows_of(&w, 0) > 0, row[i].has_rows);
+		if (!row[i].has_rows)
+			expect_use(&w, 0, "on trial; gets no new flows while a client waits");
+	}
+}
+
+static void test_trial_when_clients_wait_at_all_backends_then_they_keep_their_rows(void **state)
+{
+	struct world w;
+
+	(void)state;
+	build(&w, 0, (const size_t[]){2, 0, 0});
+	w.service.hash = DP_HASH_SOURCE;
+	begin_trial(&w.backend[0], 1);
+	begin_trial(&w.backend[1], 1);
+	assert_int_not_equal(rows_of(&w, 0), 0);
+	assert_int_not_equal(rows_of(&w, 1), 0);
+	expect_use(&w, 0, "used with 1 % of its weight: trial after a fault, or slow start");
+}
+
 static void test_dial_when_set_then_the_region_keeps_that_share(void **state)
 {
 	static const struct {
@@ -643,6 +704,10 @@ int main(void)
 		cmocka_unit_test(test_share_when_backend_or_node_counts_in_part_then_fewer_rows),
 		cmocka_unit_test(test_local_when_preferred_then_own_backends_serve_alone),
 		cmocka_unit_test(test_use_text_when_on_trial_then_names_the_trial),
+		cmocka_unit_test(
+			test_trial_when_a_pinned_client_waits_then_no_other_flow_follows_it),
+		cmocka_unit_test(
+			test_trial_when_clients_wait_at_all_backends_then_they_keep_their_rows),
 		cmocka_unit_test(test_dial_when_set_then_the_region_keeps_that_share),
 		cmocka_unit_test(test_dial_when_turned_then_few_other_rows_move),
 		cmocka_unit_test(test_standby_when_no_ordinary_backend_is_usable_then_it_serves),
