@@ -66,9 +66,11 @@ static void note_gap(struct verdict_history *h, uint64_t now_ms)
 
 void verdict_history_add(struct verdict_history *h, const struct verdict_flows *f, uint64_t now_ms)
 {
+	/* Long polls make each unserved flow weaker evidence, and their replies hide the start of a hang. */
+	uint64_t age_max_ms = SPAN_AGE_MS + (h->longest_wait_ms ? VERDICT_POLL_MAX_MS : 0);
 	struct verdict_span *s = h->span;
 
-	while (h->span_count && now_ms - s[h->span_count - 1].at_ms > SPAN_AGE_MS)
+	while (h->span_count && now_ms - s[h->span_count - 1].at_ms > age_max_ms)
 		retire_span(h);
 	if (f->clients.asked || f->clients.served || f->clients.replied)
 		h->sample[h->next_sample++ % VERDICT_SAMPLES] =

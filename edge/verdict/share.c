@@ -157,22 +157,29 @@ static float preceding_share(const struct verdict_history *h, size_t first)
 	return sum.asked > sum.served + 1 ? sum.served / sum.asked : 1;
 }
 
-/* Only prompt replies can be expected, unless the application gives hardly any. */
+static bool has_outlasted_polls(const struct verdict_history *h, uint64_t since_ms, uint64_t now_ms)
+{
+	return now_ms >= MAX(since_ms, h->asking_ms) + h->longest_wait_ms + VERDICT_PAUSE_MS;
+}
+
+/* Only prompt replies can be expected, unless the application gives hardly any, or its late replies have stopped too. */
 static float expected_share(const struct verdict_history *h, const struct window *w,
 			    uint64_t now_ms)
 {
 	const struct verdict_counts *c = &w->before;
 	float asked = MAX(c->asked, c->served), prompt = c->served - c->late;
+	float with_late, share;
 
 	if (c->served < 0.5f)
 		return 0;
+	with_late = w->counts.served ? 0 : MIN(c->served / asked, SHARE_SLOW);
+	if (10 * prompt < c->served)
+		return has_outlasted_polls(h, 0, now_ms) ? with_late : 0;
 	/* A short past shows that the port serves, but not how well. */
-	if (10 * prompt >= c->served)
-		return fminf(prompt / (w->counts.served ? asked + 1 : asked),
-			     preceding_share(h, w->span_count));
-	if (w->counts.served || now_ms < h->asking_ms + h->longest_wait_ms + VERDICT_PAUSE_MS)
-		return 0;
-	return MIN(c->served / asked, SHARE_SLOW);
+	share = fminf(prompt / (w->counts.served ? asked + 1 : asked),
+		      preceding_share(h, w->span_count));
+	return c->late && has_outlasted_polls(h, h->served_ms, now_ms) ? MAX(share, with_late)
+								       : share;
 }
 
 static bool may_have_polls(const struct window *w)

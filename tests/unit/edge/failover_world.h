@@ -86,6 +86,7 @@ static void world_begin(const char *layout, bool is_pinned, long seed)
 	route_free(world.plan);
 	world = (struct world){.now_ms = 1000000,
 			       .service = {.name = "app",
+					   .hash = is_pinned ? DP_HASH_SOURCE : DP_HASH_5TUPLE,
 					   .vip_count = 1,
 					   .port_count = 1,
 					   .port = {{IPPROTO_UDP, {53, 53}, 0}}},

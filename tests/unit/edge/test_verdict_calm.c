@@ -244,6 +244,19 @@ static void test_long_polls_that_replace_prompt_requests_are_no_fault_once_answe
 		}
 }
 
+static void test_a_run_of_long_polls_is_no_fault_while_their_replies_come(void **state)
+{
+	static const char *const layouts[] = {"n", "nn", "ns"};
+	const struct scene s = {REAL(1, 12), {CLIENTS(4, 12), .bytes = BYTES, .delay_ms = 15000}};
+
+	(void)state;
+	for (long i = 0; i < 3 * seeds(); i++) {
+		world_begin(layouts[i % 3], false, i);
+		(void)world_run(25, s.real, s.other);
+		assert_int_equal(world_run(150, s.real, s.other).faults, 0);
+	}
+}
+
 static void test_earlier_long_polls_do_not_witness_the_junk_that_follows(void **state)
 {
 	const struct stream real = {CLIENTS(6, 8), .bytes = BYTES},
@@ -578,6 +591,7 @@ int main(void)
 		cmocka_unit_test(test_a_primary_whose_replies_take_3_s_keeps_its_clients),
 		cmocka_unit_test(
 			test_long_polls_that_replace_prompt_requests_are_no_fault_once_answered),
+		cmocka_unit_test(test_a_run_of_long_polls_is_no_fault_while_their_replies_come),
 		cmocka_unit_test(test_earlier_long_polls_do_not_witness_the_junk_that_follows),
 		cmocka_unit_test(
 			test_junk_that_has_ended_is_not_compared_with_the_clients_that_follow),
