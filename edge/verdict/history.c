@@ -6,8 +6,12 @@
 #include <sys/param.h>
 
 #define SPAN_MS 500u
-#define SPAN_AGE_MS 30000u /* an older span belongs to the past */
-#define GAPS 32u	   /* older gaps fade from their mean */
+#define SPAN_AGE_MS 30000u
+#define AGE_GAPS 16u
+#define GAP_MAX_MS 300000u
+#define PACE_GAPS 8u  /* fewer do not show that a port is quiet */
+#define GAP_GROWTH 4u /* a longer gap is a pause, and counts only as so many mean gaps */
+#define GAPS 32u      /* older gaps fade from their mean */
 #define PAST_FADE (1 - 1.0f / VERDICT_SPANS)
 
 /* ---- recording */
@@ -57,20 +61,27 @@ static void note_backlog(struct verdict_backlog *b, const struct verdict_counts 
 
 static void note_gap(struct verdict_history *h, uint64_t now_ms)
 {
+	uint64_t gap_max_ms = MIN(MAX(GAP_GROWTH * h->gap_ms, VERDICT_STALE_MS), GAP_MAX_MS);
+
 	if (!h->served_ms)
 		return;
 	h->gaps += h->gaps < GAPS;
-	h->gap_ms = (h->gap_ms * (h->gaps - 1) + MIN(now_ms - h->served_ms, VERDICT_STALE_MS)) /
-		    h->gaps;
+	h->gap_ms = (h->gap_ms * (h->gaps - 1) + MIN(now_ms - h->served_ms, gap_max_ms)) / h->gaps;
+}
+
+/* An older span belongs to the past. A fault must be proved before that, so a quiet port gets time for as many flows as a busy one.
+ * The replies to earlier long polls can hide the start of a fault for their whole duration. */
+static uint64_t span_age_max_ms(const struct verdict_history *h)
+{
+	return MAX(SPAN_AGE_MS, AGE_GAPS * h->gap_ms) +
+	       (h->longest_wait_ms ? VERDICT_POLL_MAX_MS : 0);
 }
 
 void verdict_history_add(struct verdict_history *h, const struct verdict_flows *f, uint64_t now_ms)
 {
-	/* Long polls make each unserved flow weaker evidence, and their replies hide the start of a hang. */
-	uint64_t age_max_ms = SPAN_AGE_MS + (h->longest_wait_ms ? VERDICT_POLL_MAX_MS : 0);
 	struct verdict_span *s = h->span;
 
-	while (h->span_count && now_ms - s[h->span_count - 1].at_ms > age_max_ms)
+	while (h->span_count && now_ms - s[h->span_count - 1].at_ms > span_age_max_ms(h))
 		retire_span(h);
 	if (f->clients.asked || f->clients.served || f->clients.replied)
 		h->sample[h->next_sample++ % VERDICT_SAMPLES] =
@@ -98,7 +109,8 @@ void verdict_history_add(struct verdict_history *h, const struct verdict_flows *
 		return;
 	if (f->clients.served != h->served_client)
 		h->other_served_ms = h->served_ms;
-	note_gap(h, now_ms);
+	if (!f->has_fault)
+		note_gap(h, now_ms);
 	h->served_client = f->clients.served;
 	h->served_ms = now_ms;
 }
@@ -122,6 +134,11 @@ void verdict_history_retract(struct verdict_history *h, uint64_t since_ms)
 uint64_t verdict_history_other_served_ms(const struct verdict_history *h, uint16_t client)
 {
 	return client == h->served_client ? h->other_served_ms : h->served_ms;
+}
+
+uint64_t verdict_history_paced_ms(const struct verdict_history *h, uint64_t ms)
+{
+	return h && h->gaps >= PACE_GAPS ? MAX(ms, ms * h->gap_ms / VERDICT_PAUSE_MS) : ms;
 }
 
 /* ---- for siblings */

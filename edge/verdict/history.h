@@ -39,6 +39,7 @@ struct verdict_flows {
 	bool is_usual;	  /* the latest request looked like the served ones */
 	float yielded;	  /* the estimated share of its flows that a candidate has got */
 	bool is_yielding; /* it may have yielded flows, and has shown no loss yet */
+	bool has_fault; /* it gets few of its flows, so their gaps do not show the clients' pace */
 	/* Hashes of clients, 0 = none. */
 	struct verdict_clients {
 		uint16_t asked, served; /* of a new flow */
@@ -114,6 +115,8 @@ float verdict_history_legacy(const struct verdict_history *h, uint64_t now_ms);
 bool verdict_history_is_imported(const struct verdict_history *h); /* most recent flows are */
 /* When a client other than this one was last served. 0: never. */
 uint64_t verdict_history_other_served_ms(const struct verdict_history *h, uint16_t client);
+/* Lengthens a wait for clients in proportion, if the port usually serves a flow less often than every VERDICT_PAUSE_MS. h may be NULL. */
+uint64_t verdict_history_paced_ms(const struct verdict_history *h, uint64_t ms);
 /* The flows of the spans that began after that time. */
 float verdict_history_asked_since(const struct verdict_history *h, uint64_t since_ms);
 float verdict_history_flows_per_s(const struct verdict_history *h, uint64_t now_ms);

@@ -23,7 +23,7 @@
 /* Waits at a quiet port, in mean gaps between its served flows. */
 #define OVERDUE_GAPS 5u	     /* chance rarely leaves so long without a client */
 #define PAUSE_GAPS 10u	     /* what follows is a new episode */
-#define FLOOD_FACTOR 3	     /* of the usual rate of flows */
+#define PACE_FACTOR 3	     /* by which the rate of flows may differ from the usual one */
 #define VOTES_MAX 16	     /* so that the sizes of recent requests decide */
 #define DELAYED_ACK_MS 250u  /* Linux acknowledges data within 200 ms */
 #define REPEAT_MAX_MS 30000u /* a client that has not repeated its request by then has left */
@@ -125,8 +125,19 @@ static void note_size(struct verdict_port *p, uint16_t bytes)
 	p->silence.usual = MAX(-VOTES_MAX, MIN(p->silence.usual + vote, VOTES_MAX));
 }
 
+/* Do the unserved flows come about as often as the served ones did? A port with a fault gets only a few of them. */
+static bool has_usual_pace(const struct verdict_port *p, uint64_t now_ms)
+{
+	const struct verdict_history *h = p->history;
+	float usual_ms = verdict_history_asked_since(h, h->served_ms) * (float)h->gap_ms;
+	float taken_ms = (float)(now_ms - h->waiting_ms);
+
+	return usual_ms <= PACE_FACTOR * taken_ms &&
+	       (p->fault || taken_ms <= PACE_FACTOR * usual_ms);
+}
+
 /* A port whose clients hardly ever return cannot recognize them, so any changing addresses stand for them. At a quiet port,
- * a run of junk is likely, so they do that only once a served flow is overdue, and not in a flood. */
+ * a run of junk is likely, so they do that only once a served flow is overdue, and only at the usual pace. */
 static bool are_strangers_usual(const struct verdict_port *p, uint64_t now_ms)
 {
 	const struct verdict_history *h = p->history;
@@ -141,8 +152,7 @@ static bool are_strangers_usual(const struct verdict_port *p, uint64_t now_ms)
 	if (p->l4_proto == IPPROTO_UDP && p->past.replied_ms > h->waiting_ms + SERVING_MS)
 		return false;
 	return now_ms >= MAX(h->served_ms + OVERDUE_GAPS * gap_ms, h->waiting_ms + SERVING_MS) &&
-	       verdict_history_asked_since(h, h->served_ms) * (float)h->gap_ms <=
-		       FLOOD_FACTOR * (float)(now_ms - h->waiting_ms);
+	       has_usual_pace(p, now_ms);
 }
 
 static bool is_witness(const struct verdict_port *p, uint16_t client, uint16_t previous,
@@ -438,6 +448,7 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 			   .import_served = (uint16_t)tally[DP_TALLY_IMPORT_SERVED]},
 		.is_usual = is_usual_request(p, t),
 		.is_yielding = yielded && !p->share.is_loss && !p->fault,
+		.has_fault = p->fault != FAULT_NONE,
 		.yielded = yielded,
 		.clients = t->clients};
 

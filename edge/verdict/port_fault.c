@@ -103,8 +103,8 @@ static bool begins_trial_after_pause(const struct verdict_port *p, uint64_t now_
 void verdict_port_end_fault_if_over(struct verdict_port *p, uint64_t now_ms)
 {
 	bool is_accepted = is_past_outdated(p, now_ms);
-	uint64_t end_ms =
-		MIN(p->trial_ms + TRIAL_SPAN_MS, p->proof.is_tentative ? p->expiry_ms : UINT64_MAX);
+	uint64_t end_ms = MIN(p->trial_ms + verdict_history_paced_ms(p->history, TRIAL_SPAN_MS),
+			      p->proof.is_tentative ? p->expiry_ms : UINT64_MAX);
 
 	p->last_fault = p->fault;
 	p->last_fault_ms = now_ms;
@@ -136,11 +136,12 @@ void verdict_port_clear(struct verdict_port *p)
 
 static void begin_fault(struct verdict_port *p, uint64_t now_ms)
 {
-	bool has_returned = p->fault_ms && now_ms - p->expiry_ms < TENTATIVE_MS;
+	uint64_t tentative_ms = verdict_history_paced_ms(p->history, TENTATIVE_MS);
+	bool has_returned = p->fault_ms && now_ms - p->expiry_ms < tentative_ms;
 	const struct verdict_share s = p->share;
 
 	restart_share(p, s.shortfall ? s.since_ms + REMEMBERED_MS : p->silence.since_ms ?: now_ms);
-	p->expiry_ms = now_ms + (has_returned ? 4 * (p->expiry_ms - p->fault_ms) : TENTATIVE_MS);
+	p->expiry_ms = now_ms + (has_returned ? 4 * (p->expiry_ms - p->fault_ms) : tentative_ms);
 	p->fault_ms = now_ms;
 	if (s.shortfall == VERDICT_SHARE_FELL)
 		p->legacy = s.expected;
@@ -183,7 +184,8 @@ void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, 
 	if (!found.needs_clients) {
 		p->trial_ms = 0;
 	} else if (now_ms >= p->trial_ms) {
-		uint32_t max_ms = p->proof.is_weak ? TRIAL_MIN_MS : TRIAL_MAX_MS;
+		uint32_t max_ms = (uint32_t)verdict_history_paced_ms(
+			p->history, p->proof.is_weak ? TRIAL_MIN_MS : TRIAL_MAX_MS);
 
 		p->trial_wait_ms = MIN(MAX(2 * p->trial_wait_ms, TRIAL_MIN_MS), max_ms);
 		p->trial_ms = now_ms + p->trial_wait_ms;

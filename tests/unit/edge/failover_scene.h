@@ -36,7 +36,7 @@ static long seeds(void)
 	return text ? strtol(text, NULL, 10) : 4;
 }
 
-static void begin(const struct scene *s, const char *layout, long seed)
+static inline void begin(const struct scene *s, const char *layout, long seed)
 {
 	world_begin(layout, s->is_pinned, seed);
 	world.has_chatter = s->has_chatter;

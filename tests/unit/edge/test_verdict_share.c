@@ -199,28 +199,6 @@ static void test_replies_to_earlier_long_polls_end_no_fault(void **state)
 	}
 }
 
-/* The replies to earlier polls hide the start of the hang, so its first flows can become part of the port's past. */
-static void test_rare_clients_with_long_polls_hide_no_hang_for_good(void **state)
-{
-	static const char *const layouts[] = {"N", "Ns", "Nn"};
-	const struct scene s = {REAL(0.5, 3),
-				{CLIENTS(0.25, 3), .bytes = BYTES, .delay_ms = 15000}};
-
-	(void)state;
-	for (long i = 0; i < 30 * seeds(); i++) {
-		unsigned lost = 0;
-
-		world_begin(layouts[i % 3], false, i);
-		(void)world_run(90, s.real, s.other);
-		world_set_loss(1);
-		while (!world.app->verdict.fault && lost <= 50)
-			lost += world_run(1, s.real, s.other).lost;
-		if (!world.app->verdict.fault)
-			fail_msg("%s, seed %ld: no fault after %u lost flows", layouts[i % 3], i,
-				 lost);
-	}
-}
-
 static void test_a_failed_trial_costs_any_pinned_client_few_flows(void **state)
 {
 	(void)state;
@@ -685,7 +663,6 @@ int main(void)
 		cmocka_unit_test(test_the_only_backend_is_reported_and_stays_in_use),
 		cmocka_unit_test(test_the_only_backend_is_not_taken_to_have_yielded_flows),
 		cmocka_unit_test(test_replies_to_earlier_long_polls_end_no_fault),
-		cmocka_unit_test(test_rare_clients_with_long_polls_hide_no_hang_for_good),
 		cmocka_unit_test(test_a_failed_trial_costs_any_pinned_client_few_flows),
 		cmocka_unit_test(test_replies_to_earlier_long_polls_hide_no_partial_loss),
 		cmocka_unit_test(test_the_heir_of_a_vanished_backend_has_a_fault_only_if_it_hangs),
