@@ -359,6 +359,18 @@ static void note_ignored_syns(struct verdict_port *p, const struct verdict_traff
 	p->past.ignored_syns = ignored >= 2 ? 0 : MAX(ignored, 0);
 }
 
+static void note_repeats(struct verdict_port *p, const struct verdict_traffic *t)
+{
+	/* An observation can fall between a SYN and its first SYN-ACK. */
+	int due = MAX(t->sign[DP_SIGN_OPENED], t->tally[DP_TALLY_ACCEPTED]);
+
+	/* After a fall, late replies may belong to earlier long polls. */
+	if (t->tally[DP_TALLY_SERVED] > (p->share.has_fallen ? t->tally[DP_TALLY_LATE] : 0))
+		p->past.repeats = 0;
+	else if (t->sign[DP_SIGN_ACCEPTED] > due)
+		p->past.repeats += (uint32_t)(t->sign[DP_SIGN_ACCEPTED] - due);
+}
+
 static void note_restarted_flows(struct verdict_port *p, const struct verdict_traffic *t,
 				 const struct verdict_counts *c)
 {
@@ -491,11 +503,7 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 	if (t->sign[DP_SIGN_ACKED] || t->sign[DP_SIGN_CLOSED] ||
 	    (t->sign[DP_SIGN_REPLY] && p->fault != FAULT_BLOCKED))
 		p->past.acked_ms = now_ms;
-	/* After a fall, late replies may belong to earlier long polls. */
-	if (t->tally[DP_TALLY_SERVED] > (p->share.has_fallen ? t->tally[DP_TALLY_LATE] : 0))
-		p->past.repeats = 0;
-	else if (t->sign[DP_SIGN_ACCEPTED] > t->sign[DP_SIGN_OPENED])
-		p->past.repeats += t->sign[DP_SIGN_ACCEPTED] - t->sign[DP_SIGN_OPENED];
+	note_repeats(p, t);
 	if (t->has_unsent_reply)
 		p->past.unsent_ms = now_ms;
 	note_loss(p->past.lost_request_ms, t->lost_request_ms);

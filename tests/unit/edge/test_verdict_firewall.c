@@ -36,6 +36,22 @@ static void test_old_replies_do_not_hide_the_retest_of_a_port_that_gets_only_syn
 	assert_int_equal(verdict_port_trial_pct(&port, now_ms), 1);
 }
 
+static void test_a_first_syn_ack_is_no_repeat_although_its_syn_was_observed_earlier(void **state)
+{
+	const struct verdict_traffic syn = {.sign[DP_SIGN_OPENED] = 1};
+	const struct verdict_traffic first = {.sign[DP_SIGN_ACCEPTED] = 1,
+					      .tally[DP_TALLY_ACCEPTED] = 1};
+	const struct verdict_traffic repeated = {.sign[DP_SIGN_ACCEPTED] = 1};
+
+	(void)state;
+	begin(0);
+	verdict_port_observe(&port, &syn, now_ms);
+	verdict_port_observe(&port, &first, now_ms);
+	assert_int_equal(port.past.repeats, 0);
+	verdict_port_observe(&port, &repeated, now_ms);
+	assert_int_equal(port.past.repeats, 1);
+}
+
 static void test_an_allow_list_counts_although_its_strangers_came_between_examinations(void **state)
 {
 	const struct verdict_traffic syn = {.sign[DP_SIGN_OPENED] = 1};
@@ -210,6 +226,8 @@ int main(void)
 			test_a_host_is_not_blamed_when_its_allow_list_goes_after_the_strangers),
 		cmocka_unit_test(
 			test_a_firewall_that_blocks_several_usual_clients_is_no_allow_list),
+		cmocka_unit_test(
+			test_a_first_syn_ack_is_no_repeat_although_its_syn_was_observed_earlier),
 		cmocka_unit_test(test_a_container_that_gets_all_probes_has_no_firewall),
 		cmocka_unit_test(
 			test_an_allow_list_explains_the_shortfall_after_its_strangers_have_left),
