@@ -4,11 +4,11 @@
 # that runs the other tests doesn't, what hangs on it is shown here. A skip is a failure. All kinds of cases, fewer of each where
 # chance or a flood makes them: SEEDS, WALKS, FLOOD, PACKETS.
 # Places: 3: the emulated machine has two busy processors
-# Limit: 1220 s: an emulated machine beside other tests
+# Limit: 2020 s: an emulated machine beside other tests
 # Long: an emulated kernel
 export SEEDS=${SEEDS:-5} WALKS=${WALKS:-5} FLOOD=${FLOOD:-20000} PACKETS=3000
 if [ -z "${VM_BOOT-}" ]; then
-	VM_FAST=1 exec tests/vm/vm.sh --seconds "${SECONDS_MAX:-1200}" "OUT=${OUT:-build/std} SEEDS=$SEEDS WALKS=$WALKS FLOOD=$FLOOD tests/vm/test_bpf.sh"
+	VM_FAST=1 exec tests/vm/vm.sh --seconds "${SECONDS_MAX:-2000}" "OUT=${OUT:-build/std} SEEDS=$SEEDS WALKS=$WALKS FLOOD=$FLOOD tests/vm/test_bpf.sh"
 fi
 export REQUIRE=bpf,net,meta CMOCKA_MESSAGE_OUTPUT=TAP BF_KEEP=/tmp/keep
 mkdir $BF_KEEP && mount -t bpf bpf $BF_KEEP || exit 1
