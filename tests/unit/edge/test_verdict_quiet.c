@@ -98,6 +98,18 @@ static void test_rare_clients_with_long_polls_hide_no_hang_for_good(void **state
 	}
 }
 
+/* So few requests get a prompt reply that only the end of the late replies proves the hang. */
+static void test_a_hang_is_found_although_most_flows_are_long_polls(void **state)
+{
+	const struct scene s = {REAL(0.2, 3), {CLIENTS(0.8, 3), .bytes = BYTES, .delay_ms = 15000}};
+
+	(void)state;
+	for (long seed = 0; seed < 3 * seeds(); seed++) {
+		begin_with_a_past(&s, seed);
+		assert_in_range(hang(&s, 60), 0, 60);
+	}
+}
+
 static void test_slow_junk_after_the_last_client_is_no_fault(void **state)
 {
 	const struct scene s = {REAL(0.2, CROWD), {STRANGERS(0.02, 999), JUNK}};
@@ -118,6 +130,7 @@ int main(void)
 		cmocka_unit_test(test_a_repaired_backend_with_rare_clients_returns),
 		cmocka_unit_test(test_a_long_partial_loss_does_not_make_a_port_count_as_quiet),
 		cmocka_unit_test(test_rare_clients_with_long_polls_hide_no_hang_for_good),
+		cmocka_unit_test(test_a_hang_is_found_although_most_flows_are_long_polls),
 		cmocka_unit_test(test_slow_junk_after_the_last_client_is_no_fault),
 	};
 
