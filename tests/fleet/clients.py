@@ -213,20 +213,27 @@ class Holder:
         facts = self.server, self.protocol, what, self.opened, source
         self.mishaps.append(Mishap(since, time.monotonic(), *facts))
 
+    def _was_too_slow(self, flow, began):
+        """Whether a busy machine has let a new UDP flow expire between two requests."""
+        can_expire = self.service.mesh.preset.has_fast_clock and not flow.is_tcp
+        return can_expire and time.monotonic() > began + UNASSURED_S
+
     def _establish(self, flow):
         """A UDP flow is established by two requests to one backend, close together.
 
         If that backend fails in between, the second request begins a new flow.
         """
         yield from flow.connect()
-        for _ in range(ESTABLISH_TRIES):
+        tries = 0
+        while True:
             began = time.monotonic()
             first = yield from flow.ask("ask")
             server = yield from flow.ask("hold")
-            is_prompt = time.monotonic() < began + UNASSURED_S
-            if flow.is_tcp or (server == first and is_prompt):
-                break
-        return server
+            if self._was_too_slow(flow, began):
+                continue
+            tries += 1
+            if flow.is_tcp or server == first or tries == ESTABLISH_TRIES:
+                return server
 
     def _hold(self, flow):
         self.server = yield from self._establish(flow)
@@ -244,6 +251,8 @@ class Holder:
             if time.monotonic() > began + STALL_S:
                 self._note(began, "stalled")
             self.longest_silence_s = max(self.longest_silence_s, began - self.asked)
+            if self._was_too_slow(flow, began):
+                continue
             self.asked = began
             if self.service.keeps_clients_together and random.random() < 0.1:
                 yield from self._open_further_flow()

@@ -20,7 +20,7 @@ class Operator:
         self.done = collections.Counter()
         self.drained, self.sick, self.gone = set(), set(), set()
         self.unsettled = set()  # Some nodes may not know their state yet.
-        self.sizes = set()
+        self.sizes = {service.table_size()}
         # A full backend refuses its clients of hash=source. Other services get a
         # backend in each region that always has room.
         self.reserves = []
@@ -34,6 +34,14 @@ class Operator:
             service.settle()
             for backend in limited:
                 backend.ctl("set", "--max-conns", LIMITS[1])
+
+    def enlarge_table(self):
+        """Random changes may not resize the table in a short run. These weights do."""
+        first, *others = (b for b in self.service.present() if b not in self.reserves)
+        first.ctl("set", "--weight", min(WEIGHTS))
+        for backend in others:
+            backend.ctl("set", "--weight", max(WEIGHTS))
+        self.settle()
 
     def unusable(self):
         return self.drained | self.sick | self.gone
@@ -149,6 +157,7 @@ class Operator:
 def run(services, until):
     (service,) = services
     operator = Operator(service)
+    operator.enlarge_table()
     while time.monotonic() < until:
         for _ in range(service.random.randint(1, 3)):
             operator.change()
