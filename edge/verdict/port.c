@@ -407,10 +407,15 @@ static float count_witnesses(struct verdict_port *p, uint16_t opener, float aske
 static bool are_requests_repeated(const struct verdict_port *p, const struct verdict_traffic *t,
 				  uint64_t now_ms)
 {
-	bool has_replied = t->sign[DP_SIGN_REPLY] || p->past.replied_ms >= p->past.requested_ms;
+	const struct verdict_past *past = &p->past;
+	bool has_replied = t->sign[DP_SIGN_REPLY] || past->replied_ms >= past->requested_ms;
+	/* After a repair, the clients can take many seconds to repeat their requests. */
+	bool is_outdated = !p->fault && past->requested_ms <= p->last_fault_ms;
 
-	return !has_replied && verdict_port_unacknowledged_ms(p) >= DELAYED_ACK_MS &&
-	       now_ms < p->past.requested_ms + REPEAT_MAX_MS;
+	return !has_replied && !is_outdated &&
+	       verdict_port_unacknowledged_ms(p) >= DELAYED_ACK_MS &&
+	       past->requested_ms >= past->unreplied_ms + DELAYED_ACK_MS &&
+	       now_ms < past->requested_ms + REPEAT_MAX_MS;
 }
 
 /* Do unserved flows hold the places of the limit? Junk and long polls can also hold them, so a connection must have failed, or the
@@ -493,6 +498,8 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 		note_requests(p, t, now_ms);
 	if (t->sign[DP_SIGN_REQUEST] && p->past.requested_ms <= p->past.acked_ms)
 		p->past.unacked_ms = now_ms;
+	if (t->sign[DP_SIGN_REQUEST] && p->past.requested_ms <= p->past.replied_ms)
+		p->past.unreplied_ms = now_ms;
 	if (t->sign[DP_SIGN_REQUEST])
 		p->past.requested_ms = now_ms;
 	if (t->sign[DP_SIGN_REFUSED])

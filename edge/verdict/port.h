@@ -69,9 +69,10 @@ struct verdict_port {
 
 	struct verdict_past {
 		uint64_t answered_ms;
-		uint64_t acked_ms;   /* its kernel has responded to a segment other than a SYN */
-		uint64_t unacked_ms; /* the first request after that */
-		uint64_t unsent_ms;  /* see verdict_traffic.has_unsent_reply */
+		uint64_t acked_ms;     /* its kernel has responded to a segment other than a SYN */
+		uint64_t unacked_ms;   /* the first request after that */
+		uint64_t unreplied_ms; /* the first request after the latest reply */
+		uint64_t unsent_ms;    /* see verdict_traffic.has_unsent_reply */
 		uint64_t requested_ms, refused_ms, abandoned_ms, full_ms, turned_away_ms;
 		uint64_t unreachable_ms; /* the kernel has found no way for a request */
 		uint64_t forwarded_ms;	 /* of the latest finding with is_forwarded */

@@ -363,9 +363,11 @@ static void test_a_repaired_port_that_is_full_of_working_connections_recovers(vo
 {
 	const struct scene stuck = {.traits = ONE_FLOW | ANSWERS_PROBES, .exam = {ARRIVES}};
 	const struct verdict_traffic full = {.was_full = true};
-	/* A prompt reply carries the acknowledgment of its request. */
-	const struct verdict_traffic dialogue = {
-		.sign = {[DP_SIGN_REQUEST] = 1, [DP_SIGN_REPLY] = 1}, .was_full = true};
+	/* A prompt reply carries the acknowledgment of its request. It may be observed a tick later. */
+	const struct verdict_traffic dialogue[] = {
+		{.sign = {[DP_SIGN_REQUEST] = 1, [DP_SIGN_REPLY] = 1}, .was_full = true},
+		{.sign[DP_SIGN_REQUEST] = 1, .was_full = true},
+		{.sign[DP_SIGN_REPLY] = 1, .was_full = true}};
 
 	(void)state;
 	begin(0);
@@ -376,10 +378,32 @@ static void test_a_repaired_port_that_is_full_of_working_connections_recovers(vo
 	}
 	assert_int_equal(port.fault, FAULT_BLOCKED);
 	for (unsigned ms = 0; ms < 70000; ms += STEP_MS) {
-		verdict_port_observe(&port, &dialogue, now_ms);
+		verdict_port_observe(&port, &dialogue[ms / STEP_MS % 3], now_ms);
 		step(&stuck, false);
 	}
 	assert_int_equal(port.fault, FAULT_NONE);
+}
+
+static void test_a_full_port_is_not_blamed_for_requests_from_before_its_repair(void **state)
+{
+	const struct scene blocked = {.traits = ONE_FLOW};
+	const struct scene repaired = {.traits = ANSWERS_PROBES, .exam = {ARRIVES}};
+	const struct verdict_traffic full = {.was_full = true};
+
+	(void)state;
+	begin(0);
+	add_busy_sibling();
+	for (unsigned ms = 0; ms < 8000; ms += STEP_MS) {
+		verdict_port_observe(&port, &full, now_ms);
+		step(&blocked, true);
+	}
+	assert_true(port.is_confirmed);
+	for (unsigned ms = 0; ms < 20000; ms += STEP_MS) {
+		verdict_port_observe(&port, &full, now_ms);
+		step(&repaired, false);
+		if (ms > 2 * VERDICT_ROUND_MS)
+			assert_int_equal(port.fault, FAULT_NONE);
+	}
 }
 
 static void test_a_kernel_that_has_stopped_acknowledging_explains_a_partial_loss(void **state)
@@ -487,6 +511,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_a_repaired_port_that_is_full_of_working_connections_recovers),
+		cmocka_unit_test(
+			test_a_full_port_is_not_blamed_for_requests_from_before_its_repair),
 		cmocka_unit_test(
 			test_a_mute_application_that_restarts_and_stays_mute_keeps_its_fault),
 		cmocka_unit_test(
