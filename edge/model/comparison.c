@@ -32,14 +32,14 @@ bool model_comparison_equal(const struct model_comparison *a, const struct model
 	       a->yield_pct == b->yield_pct && a->serving_ports == b->serving_ports &&
 	       a->prompt_ports == b->prompt_ports && ip_equal(&a->client, &b->client) &&
 	       a->shares == b->shares && a->import_shares == b->import_shares &&
-	       a->is_selecting == b->is_selecting;
+	       a->is_selecting == b->is_selecting && a->is_exporting == b->is_exporting;
 }
 
 unsigned model_comparison_key_count(const struct model_comparison *c)
 {
 	return 2u * !ip_is_zero(&c->client) + c->is_doubted + (c->serving_ports != 0) +
 	       (c->prompt_ports != 0) + c->is_faulty + (c->yield_pct != 0) + (c->shares != 0) +
-	       (c->import_shares != 0) + c->is_selecting;
+	       (c->import_shares != 0) + c->is_selecting + c->is_exporting;
 }
 
 void model_comparison_pack(struct model_packer *p, const struct model_comparison *c)
@@ -58,6 +58,8 @@ void model_comparison_pack(struct model_packer *p, const struct model_comparison
 		model_pack_key_bool(p, "x", true);
 	if (c->is_selecting)
 		model_pack_key_bool(p, "l", true);
+	if (c->is_exporting)
+		model_pack_key_bool(p, "e", true);
 	if (c->yield_pct)
 		model_pack_key_uint(p, "y", c->yield_pct);
 	if (c->shares)

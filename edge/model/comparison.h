@@ -17,6 +17,7 @@ struct model_comparison {
 	uint8_t yield_pct; /* of its new flows are to go to the next candidate: edge/route/yield.h */
 
 	bool is_selecting;	/* it serves some new flows, and its limit hands over the others */
+	bool is_exporting;	/* its region sends a part of its clients' flows to other regions */
 	uint16_t serving_ports; /* a bit for each port that answers clients */
 	uint16_t prompt_ports;	/* likewise, if it has ever served one promptly */
 	uint16_t port_offset;	/* that `client` asked for, from the backend's lowest port */
@@ -41,7 +42,7 @@ void model_comparison_pack(struct model_packer *p, const struct model_comparison
 		MODEL_BOOL("d", (c).is_doubted), MODEL_UINT("v", (c).serving_ports, UINT16_MAX),   \
 		MODEL_BOOL("x", (c).is_faulty), MODEL_UINT("y", (c).yield_pct, 99),                \
 		MODEL_UINT("r", (c).prompt_ports, UINT16_MAX), MODEL_BOOL("l", (c).is_selecting),  \
-		MODEL_UINT("h", (c).shares, UINT64_MAX),                                           \
+		MODEL_BOOL("e", (c).is_exporting), MODEL_UINT("h", (c).shares, UINT64_MAX),        \
 		MODEL_UINT("m", (c).import_shares, UINT64_MAX)
 
 #endif

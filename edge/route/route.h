@@ -328,6 +328,9 @@ struct route_walk {
 void route_walk_begin(struct route_walk *w, const struct route_plan *p,
 		      const struct route_view *view, const char *service);
 const struct route_backend *route_walk_next(struct route_walk *w);
+/* Does a table of the service have owners both in this region and in others? */
+bool route_is_exporting(const struct route_plan *p, const struct route_view *view,
+			const char *service);
 
 /* 16-byte digest of one entry's owner column in terms of (node id, key): equal on all edges of a region. */
 void route_digest(const struct route_view *view, const struct route_entry *e,

@@ -28,6 +28,21 @@ const struct route_backend *route_walk_next(struct route_walk *w)
 	return NULL;
 }
 
+bool route_is_exporting(const struct route_plan *p, const struct route_view *view,
+			const char *service)
+{
+	struct route_walk w;
+
+	route_walk_begin(&w, p, view, service);
+	for (const struct route_entry *e = w.entry; e < p->entry + p->entry_count; e++) {
+		if (strcmp(view->service[e->service_idx].name, service) != 0)
+			break;
+		if (e->near_count && e->used_count > e->near_count)
+			return true;
+	}
+	return false;
+}
+
 int route_owner_cmp(const struct route_view *view, const struct route_backend *b,
 		    const struct node_id *node, uint32_t token)
 {

@@ -43,9 +43,9 @@
 void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct model_comparison *c,
 			  struct verdict_relation relation)
 {
-	/* Another region has other clients and other junk, so only the flows that it gets from elsewhere are comparable. */
-	bool has_same_flows =
-		relation.is_near || (p->history && verdict_history_is_imported(p->history));
+	/* Another region has other clients and other junk. Only flows that regions exchange are comparable. */
+	bool has_same_flows = relation.is_near || (c->is_exporting && p->history &&
+						   verdict_history_is_imported(p->history));
 	float share = model_served_share(has_same_flows ? c->shares : c->import_shares, port_idx);
 	/* An older release publishes neither its prompt ports nor whether its limit hands over flows. */
 	bool is_old = !relation.is_current && c->serving_ports && !c->prompt_ports;

@@ -224,8 +224,11 @@ uint16_t agent_siblings_lasting_ports(const struct own_backend *o)
 
 void agent_siblings_inform(const struct own_backend *o, struct model_comparison *c)
 {
+	const struct world *w = o->agent->world;
 	uint64_t now_ms = agent_now_ms(o->agent);
 
+	c->is_exporting =
+		w && w->routes && route_is_exporting(w->routes, &w->view, o->model.service);
 	c->serving_ports = c->prompt_ports = 0;
 	c->is_selecting = false;
 	for (size_t i = 0; i < o->port_count; i++) {

@@ -252,6 +252,8 @@ static struct verdict_siblings hear_siblings(size_t idx)
 	if (is_asked || a->port.fault) {
 		verdict_port_describe(&a->port, 0, world.now_ms, &a->told);
 		a->told.client = a->port.past.known[0];
+		a->told.is_exporting =
+			!a->is_far && route_is_exporting(world.plan, &world.view, "app");
 	}
 	return s;
 }

@@ -19,6 +19,7 @@ static void test_encode_when_valid_then_decodes_to_the_same(void **state)
 						.serving_ports = 0x8001,
 						.prompt_ports = 3,
 						.is_selecting = true,
+						.is_exporting = true,
 						.client = {{0x20, 1, 0xd, 0xb8}},
 						.port_offset = 7,
 						.shares = UINT64_MAX,

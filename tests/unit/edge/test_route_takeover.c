@@ -180,6 +180,27 @@ static void test_yield_when_a_sibling_is_far_lighter_then_it_gets_the_flows_aske
 	}
 }
 
+static void test_exporting_when_a_region_keeps_only_a_part_of_its_flows(void **state)
+{
+	static const struct {
+		size_t usable[TIERS];
+		uint8_t yield_pct;
+		bool is_exporting;
+	} row[] = {{{1, 1, 1}, 0, false}, {{1, 1, 1}, 20, true}, {{0, 1, 1}, 0, false}};
+	struct route_plan *p;
+	struct world w;
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(row) / sizeof(*row); i++) {
+		build(&w, 0, row[i].usable);
+		w.backend[0].yield_pct = row[i].yield_pct;
+		assert_int_equal(route_compute(&w.view, &p), 0);
+		assert_int_equal(route_is_exporting(p, &w.view, "dns"), row[i].is_exporting);
+		assert_false(route_is_exporting(p, &w.view, "another"));
+		route_free(p);
+	}
+}
+
 static void test_use_text_when_ejected_then_does_not_blame_the_check(void **state)
 {
 	struct world w;
@@ -252,6 +273,7 @@ static void test_fallback_when_a_tunnel_is_narrow_then_only_to_a_better_one(void
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_exporting_when_a_region_keeps_only_a_part_of_its_flows),
 		cmocka_unit_test(test_use_text_when_on_trial_then_names_the_trial),
 		cmocka_unit_test(
 			test_trial_when_a_pinned_client_waits_then_no_other_flow_follows_it),

@@ -28,6 +28,29 @@ static void test_a_full_sibling_may_hand_over_only_long_polls(void **state)
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
 }
 
+/* The port serves another region's clients. The sibling serves all of its own, and half of its imported flows. */
+static float share_of_distant_sibling(bool is_exporting)
+{
+	const struct verdict_traffic imports = {
+		.tally = {[DP_TALLY_ASKED] = 1000, [DP_TALLY_IMPORT_ASKED] = 1000}};
+	const struct model_comparison told = {.is_exporting = is_exporting,
+					      .shares = model_served_shares_with(0, 0, 1),
+					      .import_shares =
+						      model_served_shares_with(0, 0, 0.5f)};
+
+	begin(0);
+	verdict_port_observe(&port, &imports, now_ms);
+	verdict_hear_sibling(&port, 0, &told, (struct verdict_relation){0});
+	return port.sibling.share_max;
+}
+
+static void test_imported_polls_are_not_compared_with_a_third_regions_clients(void **state)
+{
+	(void)state;
+	assert_float_equal(share_of_distant_sibling(false), 0.5, 0.01);
+	assert_float_equal(share_of_distant_sibling(true), 1, 0.01);
+}
+
 static enum fault examine_beside(struct model_comparison told, struct verdict_relation relation)
 {
 	begin_shortfall(0);
@@ -327,6 +350,7 @@ static void test_a_handover_counts_as_unserved_only_after_a_client_was_lost(void
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_imported_polls_are_not_compared_with_a_third_regions_clients),
 		cmocka_unit_test(test_a_handover_counts_as_unserved_only_after_a_client_was_lost),
 		cmocka_unit_test(test_a_full_sibling_may_hand_over_only_long_polls),
 		cmocka_unit_test(
