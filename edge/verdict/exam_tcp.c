@@ -71,9 +71,10 @@ static bool is_filtering(const struct verdict_port *p, const struct verdict_exam
 /* What the sockets of sampled connections show (delivery.h). */
 static enum fault cause_by_samples(const struct verdict_port *p, const struct verdict_exam *x)
 {
+	bool has_lost_probe = has_probe_vanished(p, x) || (x->is_selective && !x->has_arrived);
 	/* Whatever stops all SYNs or requests also stops the acknowledgments of the last replies. */
 	bool is_stopped_inbound =
-		are_requests_ignored(p) || (has_accepted_none(p) && has_probe_vanished(p, x));
+		are_requests_ignored(p) || (has_accepted_none(p) && has_lost_probe);
 
 	if (p->past.unsent_ms > p->share.since_ms ||
 	    (explain_shortfall(p, p->past.lost_reply_ms) && !is_stopped_inbound))

@@ -277,7 +277,12 @@ static enum fault cause_of_total_loss(const struct verdict_port *p, const struct
 		return has_got_all(p, x) ? FAULT_PARTIAL : FAULT_BLOCKED;
 	if (earlier && !(earlier == FAULT_BLOCKED && has_got_all(p, x)))
 		return earlier;
-	return x->is_guest && has_got_nothing(x) ? FAULT_BLOCKED : unreplied(p, x);
+	if (x->is_guest && has_got_nothing(x))
+		return FAULT_BLOCKED;
+	/* The application may only have paused, and then its replies are still to come. */
+	if (x->queued && !x->queued_before && unreplied(p, x) == FAULT_MUTE)
+		return FAULT_NONE;
+	return unreplied(p, x);
 }
 
 enum fault verdict_udp_cause(const struct verdict_port *p, const struct verdict_exam *x)

@@ -131,6 +131,39 @@ static void test_a_partial_loss_is_named_in_an_examination_without_a_new_flow(vo
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
 }
 
+static void test_a_lost_reply_does_not_name_the_hop_while_only_a_strangers_syn_arrives(void **state)
+{
+	const struct verdict_exam exam = {FOUND, .is_selective = true, .admits_no_client = true};
+
+	(void)state;
+	begin_shortfall(0);
+	history.prompt_ms = now_ms - 1;
+	port.past.lost_reply_ms[0] = now_ms;
+	port.share.served = 0;
+	port.round.sign[DP_SIGN_OPENED] = 9;
+	port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_BLOCKED);
+}
+
+static void test_a_container_that_has_paused_is_not_called_mute(void **state)
+{
+	struct verdict_exam exam = {FOUND, .is_guest = true, .udp_received = 2, .udp_sent = 2};
+
+	(void)state;
+	begin_shortfall(UDP);
+	port.share.served = 0;
+	port.round = (struct verdict_round){.sign = {[DP_SIGN_OPENED] = 7, [DP_SIGN_REQUEST] = 7}};
+	exam.queued = 4160;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
+
+	exam.queued_before = exam.queued;
+	exam.queued = 832;
+	exam.udp_received = exam.udp_sent = 11;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_REPLY_LOST);
+	exam.udp_sent = 0;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_MUTE);
+}
+
 static void test_a_lost_reply_does_not_name_the_hop_while_no_syn_arrives(void **state)
 {
 	struct verdict_exam exam = {FOUND};
@@ -491,6 +524,9 @@ static void test_a_failed_check_is_explained_although_old_flows_get_replies(void
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(
+			test_a_lost_reply_does_not_name_the_hop_while_only_a_strangers_syn_arrives),
+		cmocka_unit_test(test_a_container_that_has_paused_is_not_called_mute),
 		cmocka_unit_test(test_a_failed_check_is_explained_although_old_flows_get_replies),
 		cmocka_unit_test(test_a_partial_shortfall_does_not_hide_where_replies_stop),
 		cmocka_unit_test(
