@@ -10,6 +10,7 @@ static void test_encode_when_valid_then_decodes_to_the_same(void **state)
 				 .why = "connection refused",
 				 .changed_unix_ms = 1,
 				 .cause = MODEL_CAUSE_SILENT,
+				 .is_exact = true,
 				 .fault = 9,
 				 .fault_port_idx = 2,
 				 .load = {1200, 9000, 50000, MODEL_LOAD_QUEUED, 20, 40, 3},
