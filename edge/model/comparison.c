@@ -59,7 +59,7 @@ void model_comparison_pack(struct model_packer *p, const struct model_comparison
 	if (c->is_selecting)
 		model_pack_key_bool(p, "l", true);
 	if (c->is_exporting)
-		model_pack_key_bool(p, "z", true);
+		model_pack_key_bool(p, "ex", true);
 	if (c->yield_pct)
 		model_pack_key_uint(p, "y", c->yield_pct);
 	if (c->shares)

@@ -42,7 +42,7 @@ void model_comparison_pack(struct model_packer *p, const struct model_comparison
 		MODEL_BOOL("d", (c).is_doubted), MODEL_UINT("v", (c).serving_ports, UINT16_MAX),   \
 		MODEL_BOOL("x", (c).is_faulty), MODEL_UINT("y", (c).yield_pct, 99),                \
 		MODEL_UINT("r", (c).prompt_ports, UINT16_MAX), MODEL_BOOL("l", (c).is_selecting),  \
-		MODEL_BOOL("z", (c).is_exporting), MODEL_UINT("h", (c).shares, UINT64_MAX),        \
+		MODEL_BOOL("ex", (c).is_exporting), MODEL_UINT("h", (c).shares, UINT64_MAX),       \
 		MODEL_UINT("m", (c).import_shares, UINT64_MAX)
 
 #endif
